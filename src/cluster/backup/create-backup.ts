@@ -3,7 +3,7 @@ import type { BackupDraft } from "./files/archive.ts";
 import { completeBackups } from "./files/complete-backups.ts";
 import { dateBackup } from "./files/date-backup.ts";
 import { CLOCK_TOLERANCE_MS, isMisdated } from "./files/order.ts";
-import { isSameOrigin, nameHypervisor } from "./files/origin.ts";
+import { isSameOrigin, nameHypervisor, type Origin } from "./files/origin.ts";
 import { keepsAll, type Retention } from "./files/retention.ts";
 import type { BackupStorage } from "./files/storage/storage.ts";
 import { readBackups } from "./files/stored-backups.ts";
@@ -100,7 +100,7 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
         "volumes-key",
         await ensureVolumesKey(run.store, { storage: run.storage, castle: castle.name }, run.identity),
       );
-    const { taken, ...clock } = await chooseDate(run, clockError);
+    const { taken, ...clock } = await chooseDate(run, bundle, clockError);
     const written = await writeWithVolumes(
       { ...run, ...clock },
       secrets,
@@ -112,8 +112,8 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
   }
 }
 
-async function chooseDate(run: BackupRun, clockError: number): ReturnType<typeof dateBackup> {
-  const { castle, storage, identity, retention, report } = run;
+async function chooseDate(run: BackupRun, bundle: Secret, clockError: number) {
+  const { castle, storage, report } = run;
   const isWrong = Math.abs(clockError) > CLOCK_TOLERANCE_MS;
   if (isWrong) {
     report({
@@ -122,12 +122,19 @@ async function chooseDate(run: BackupRun, clockError: number): ReturnType<typeof
       hint: "correct this machine's clock; if it is right, check the time servers in network.ntp",
     });
   }
-  if (!keepsAll(retention))
-    await completeBackups(storage, await readBackups(storage, castle.name), { identity, saves: true });
-  return dateBackup(
-    { ...run, castle: castle.name, hypervisor: nameHypervisor(castle) },
-    isWrong ? clockError : 0,
+  const [time, error] = [run.now().getTime(), isWrong ? clockError : 0];
+  const dated = await dateBackup(
+    { storage, castle: castle.name },
+    nameWriter(castle, bundle),
+    time,
+    time - error,
   );
+  // By the earlier clock, fewer backups expire.
+  return { ...dated, now: () => new Date(run.now().getTime() - Math.max(0, error)) };
+}
+
+function nameWriter(castle: BackupRun["castle"], bundle: Secret): Origin {
+  return { cluster: clusterIdentity(bundle).id, hypervisor: nameHypervisor(castle) };
 }
 
 type CheckRun = Pick<BackupRun, "castle" | "infrastructure" | "store" | "signal">;
@@ -157,12 +164,14 @@ async function assertVolumesRestored(run: CheckRun): Promise<void> {
 }
 
 async function writeWithVolumes(
-  run: BackupRun & { readonly lastUnchecked: string },
+  run: BackupRun & Pick<Parameters<typeof writeBackup>[0], "correctDates">,
   secrets: ReadonlyMap<string, Secret>,
   draft: BackupDraft,
 ): Promise<WrittenBackup> {
-  const { castle } = run;
+  const { castle, storage, identity, retention } = run;
   const target = { ...run, hypervisor: nameHypervisor(castle) };
+  if (!keepsAll(retention))
+    await completeBackups(storage, await readBackups(storage, castle.name), { identity, saves: true });
   const [kubeconfig, key] = [secrets.get("kubeconfig"), secrets.get("volumes-key")];
   const nodes = listStorageNodes(run.castle).map(({ name }) => name);
   if (kubeconfig === undefined) {
@@ -196,7 +205,7 @@ export async function previewRetention(
   const bundle = stored.length === 0 ? undefined : await store.get("talos-secrets");
   if (bundle === undefined || keepsAll(retention)) return [];
   const kept = await completeBackups(storage, stored, { identity: await loadIdentity(), saves: false });
-  const writer = { cluster: clusterIdentity(bundle).id, hypervisor: nameHypervisor(castle) };
+  const writer = nameWriter(castle, bundle);
   const own = kept.find((one) => isSameOrigin(one.origin, writer) && !isMisdated(one, kept, now()));
   const taken = new Date(Math.max(now().getTime(), (own?.taken.getTime() ?? 0) + 1));
   // Assumes that it reads the same disks as the newest one.

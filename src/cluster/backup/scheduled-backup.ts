@@ -78,7 +78,7 @@ async function deleteLostPods(api: KubernetesApi, signal: AbortSignal): Promise<
 }
 
 async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<WrittenBackup> {
-  const { api, folder, report, signal } = run;
+  const { api, folder, report, now, signal } = run;
   const { retention, recipient, hypervisor, volumesKey, storageNodes: nodes } = settings;
   const { node, snapshot, history } = await runStep(
     report,
@@ -90,12 +90,12 @@ async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<Wr
   const [, talos = settings.manifest.talos] =
     /\((v.+)\)/.exec((await readNodeInfo(run, node.name)).osImage) ?? [];
   const storage = await openStorage(run, settings);
-  const { taken, ...clock } = await dateBackup({
-    ...run,
-    storage,
-    castle: settings.manifest.castle,
-    hypervisor,
-  });
+  const { castle, cluster } = settings.manifest;
+  const { taken, correctDates } = await dateBackup(
+    { storage, castle },
+    { cluster, hypervisor },
+    now().getTime(),
+  );
   const manifest = {
     format: 1,
     ...settings.manifest,
@@ -104,8 +104,7 @@ async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<Wr
     kubernetes,
     etcd: { revision: String(history.revision), objects: history.objects },
   } as const;
-  const repository =
-    volumesKey === undefined ? undefined : { storage, castle: manifest.castle, key: new Secret(volumesKey) };
+  const repository = volumesKey === undefined ? undefined : { storage, castle, key: new Secret(volumesKey) };
   return writeBackup(
     {
       storage,
@@ -113,7 +112,8 @@ async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<Wr
       recipient,
       hypervisor,
       report,
-      ...clock,
+      now,
+      correctDates,
       signal,
       cluster: { api, nodes, repository, selection: settings.selection, rereads: true },
     },

@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { beforeEach, expect, it } from "vitest";
+import { openCheckout } from "../../../test/fixtures/checked-out-cluster.ts";
 import { createComputer, createRoot, NAS } from "../../../test/fixtures/checkouts.ts";
 import { backupFileName } from "../backup/files/file-name.ts";
 import { formatSidecars } from "../backup/files/stored-backups.ts";
@@ -31,4 +32,11 @@ it.each([
     code: "backup/not-found",
     message: `${storage.description} has no backups of this cluster. Either they are elsewhere, or its first backup was interrupted`,
   });
+});
+
+it("opens a misdated backup that is named, and no other", async () => {
+  const { context, store, addBackup } = await openCheckout();
+  const misdated = await addBackup(100_000, { claims: { "a/photos": 12 } });
+  await addBackup(1, { claims: { "a/photos": 12 } });
+  await expect(createCopyReader(context, store)(misdated)).rejects.toThrow(`${misdated} is damaged`);
 });

@@ -116,7 +116,7 @@ export async function listOwnCopies(
   const all = [...own, ...backups.filter((one) => !isOwn(one))];
   // Another cluster's file may need another identity, so it is not used to open this cluster's snapshots.
   const keySources = own.length > 0 && copies.some(isOwn) ? own : all;
-  return { backups: all, keySources, copies: putOwnFirst(copies) };
+  return { backups: all, skipped, keySources, copies: putOwnFirst(copies) };
 }
 
 /**
@@ -196,7 +196,8 @@ async function openCopies(
 ): Promise<Copies | undefined> {
   // Retention deletes the file of a backup, but may keep some of its snapshots. The newest backup has their key.
   const kept = listed.copies.find((copy) => copy.backup === name);
-  const isDeleted = kept !== undefined && listed.backups.every((one) => one.name !== name);
+  const isDeleted =
+    kept !== undefined && [...listed.backups, ...listed.skipped].every((one) => one.name !== name);
   const file = { storage, name: isDeleted ? newest : name };
   const contents = await decryptBackup(context, file);
   const { volumes, claims } = contents.manifest;

@@ -4,7 +4,7 @@ import { nameSaved } from "../backup/volumes/claims/definitions.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import type { CastleContext } from "../context/context.ts";
 
-/* Chooses the backup whose definitions of the claims a new cluster gets. The lists of backups are newest first. */
+/* Chooses the backup whose definitions of the claims a new cluster gets. Lists have the cluster's own first, newest first. */
 
 /** The newest backup that has volumes, or has tried to copy them. It has the key of the repository. */
 export function findKeySource(

@@ -1,6 +1,7 @@
 import type { BackupContents } from "../../cluster/backup/files/contents.ts";
 import { assertRestorable, checkInstalledTalos, findRotated } from "../../cluster/backup/files/restorable.ts";
 import type { EtcdHistory } from "../../cluster/backup/files/snapshot/history.ts";
+import { hasWrongDate } from "../../cluster/backup/files/order.ts";
 import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
 import { type BackupLocation, selectBackups } from "../../cluster/context/backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
@@ -33,7 +34,7 @@ export async function checkBackup(
     const [bundle, stored, backups] = [
       contents.secrets.get("talos-secrets"),
       await store.get("talos-secrets"),
-      selectBackups(context, await readBackups(location.storage, castle.name, 0), contents.manifest.cluster),
+      await readBackups(location.storage, castle.name, 0),
     ];
     if (bundle === undefined) {
       throw new CastleError("backup/damaged", {
@@ -47,7 +48,7 @@ export async function checkBackup(
       {
         castle,
         known: stored && clusterIdentity(isRotated ? bundle : stored),
-        newest: backups[0]?.taken,
+        newest: selectBackups(context, backups, contents.manifest.cluster)[0]?.taken,
         now: now(),
         allowOld,
       },
@@ -55,11 +56,13 @@ export async function checkBackup(
     const keys = history.keysAt();
     assertBackupCni(castle, location.name, keys);
     const { loss, live } = await compareWithCluster(context, location.name, contents, history);
+    const taken = new Date(contents.manifest.taken);
+    const { origin } = backups.find(({ name }) => name === location.name) ?? {};
     const storage = {
       keys,
       backup: await readStorageObjects(keys, signal),
       live: live && (await readStorageObjects(live, signal)),
-      taken: new Date(contents.manifest.taken),
+      taken: hasWrongDate({ origin, taken }, now()) ? undefined : taken,
       acceptDataLoss,
     };
     return { loss, storage, detail: `${history.objects} objects from ${contents.manifest.taken}` };

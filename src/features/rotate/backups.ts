@@ -1,5 +1,4 @@
 import { z } from "zod";
-import { dateBackup } from "../../cluster/backup/files/date-backup.ts";
 import { nameHypervisor } from "../../cluster/backup/files/origin.ts";
 import { type BackupPlace, writeRotationRecord } from "../../cluster/backup/files/rotated-secrets.ts";
 import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
@@ -166,10 +165,9 @@ export async function recordSecrets(
   if ((await readBackups(place.storage, castle.name, 0)).length === 0 && !(await isInitialized(place)))
     return;
   const entries = [...(await readSecrets(store))].filter(([name]) => names.some((wanted) => wanted === name));
-  const origin = { cluster: clusterIdentity(bundle).id, hypervisor: nameHypervisor(castle) };
   const record = {
-    at: (await dateBackup({ ...place, ...origin, report, now })).taken.toISOString(),
-    origin,
+    at: now().toISOString(),
+    origin: { cluster: clusterIdentity(bundle).id, hypervisor: nameHypervisor(castle) },
     secrets: Object.fromEntries(entries.map(([name, value]) => [name, value.reveal()])),
   };
   const recipient = await resolveRecipients(context, store, place.storage);

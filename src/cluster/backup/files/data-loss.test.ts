@@ -1,6 +1,8 @@
 import { describe, expect, it } from "vitest";
+import { known } from "../../../spec/known.ts";
 import type { HeldVolume } from "./contents.ts";
 import { listLosses, mergeCopies, type StoredCopy } from "./copies.ts";
+import { selectFuller } from "./data-loss.ts";
 import { planRetention } from "./retention.ts";
 import type { StoredBackup } from "./stored-backups.ts";
 
@@ -128,4 +130,23 @@ it("reports a loss although the owner has replaced a larger copy with an older o
     }),
   );
   expect(listLosses(copies, "0")).toMatchObject([{ hint: expect.stringContaining("--from 2") }]);
+});
+
+it("a date that a slow clock has moved back by a year does not end the protection of a shrunk claim", () => {
+  const [full, shrunk] = [
+    ["2026-01-01", "20270101", 1_000],
+    ["2027-01-04", "20270104", 600],
+  ].map(([day, named, files]) => ({
+    claim: "a/photos",
+    node: "w",
+    disk: "1",
+    snapshot: String(named),
+    hook: false,
+    origin: writer,
+    files: Number(files),
+    bytes: Number(files) * MIB,
+    taken: `${day}T00:00:00.000Z`,
+    backup: `home-${named}T000000.000Z.castle-backup.age`,
+  }));
+  expect(selectFuller([known(shrunk), known(full)])).toMatchObject([{ files: 1_000 }]);
 });

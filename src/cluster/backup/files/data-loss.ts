@@ -1,5 +1,6 @@
 import type { HeldVolume } from "./contents.ts";
 import type { StoredCopy } from "./kept-copies.ts";
+import { measureAge } from "./order.ts";
 
 /* Compares the copies of one claim by their numbers of files and bytes. */
 
@@ -69,7 +70,8 @@ export function selectFuller(history: readonly StoredCopy[]): readonly StoredCop
     if (!hasShrunk(newest, copy)) return [];
     const later = existing.filter(({ taken }) => taken > copy.taken);
     const lostAt = findLossTime(copy, later);
-    const isShrinking = !isTiny(copy) && Date.parse(newest.taken) - Date.parse(copy.taken) < SHRINKING_MS;
+    const isShrinking =
+      !isTiny(copy) && measureAge(copy.backup, new Date(copy.taken), new Date(newest.taken)) < SHRINKING_MS;
     if (lostAt === undefined && !isShrinking) return [];
     // A copy that the owner has replaced or released does not stand in for this one.
     const peers = later.filter(({ decision }) => decision === undefined || decision === copy.decision);

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { CastleError } from "../../../support/errors/castle-error.ts";
 import { DAY_MS, HOUR_MS } from "../../../support/units.ts";
 import { dateBackup } from "./date-backup.ts";
 import { backupFileName, originFileName } from "./file-name.ts";
@@ -16,24 +17,36 @@ const OWN = { cluster: "id", hypervisor: "proxmox:pve1" };
 const toDate = (day: number) => new Date(Date.UTC(2027, 0, 1) + day * DAY_MS);
 const listNames = (backups: readonly StoredBackup[]) => backups.map(({ name }) => name);
 
+const refuse = () => Promise.reject(new CastleError("backup/place", { message: "write-once" }));
+
 /** Each method takes the day that its machine's clock shows. */
 async function openLocation() {
   const folder = await mkdtemp(join(tmpdir(), "castle-dates-"));
   onTestFinished(() => rm(folder, { recursive: true }));
   const place = { storage: createFolderStorage(folder), castle: "home" };
   const { storage } = place;
-  const store = async (taken: Date, origin: typeof OWN & { lastUnchecked?: string }) => {
+  const store = async (taken: Date, origin: typeof OWN & { lastUnchecked?: string | undefined }) => {
     const name = backupFileName({ castle: "home", taken });
     for (const [file, content] of formatSidecars(name, origin, undefined)) await storage.write(file, content);
     await storage.write(name, Buffer.of(1));
     return name;
   };
-  const run = (day: number) => ({ ...place, ...OWN, now: () => toDate(day), report: () => undefined });
+  const save = (name: string, content: Uint8Array) => storage.write(name, content);
+  const date = async (day: number, clockError: number, origin: typeof OWN, write: typeof save) => {
+    const time = toDate(day).getTime();
+    const dated = await dateBackup(
+      { ...place, storage: { ...storage, write } },
+      origin,
+      time,
+      time - clockError,
+    );
+    return { taken: dated.taken, lastUnchecked: await dated.correctDates(() => undefined) };
+  };
   return {
     storage,
     writeAsEarlierRelease: (day: number) => store(toDate(day), OWN),
-    write: async (day: number, clockError = 0, origin = OWN) => {
-      const { taken, lastUnchecked } = await dateBackup({ ...run(day), ...origin }, clockError);
+    write: async (day: number, clockError = 0, origin = OWN, write = save) => {
+      const { taken, lastUnchecked } = await date(day, clockError, origin, write);
       return store(taken, { ...origin, lastUnchecked });
     },
     /** A backup that is killed after its first correction. */
@@ -41,7 +54,7 @@ async function openLocation() {
       let writes = 0;
       const write = (name: string, content: Uint8Array) =>
         writes++ === 0 ? storage.write(name, content) : Promise.reject(new Error("killed"));
-      return dateBackup({ ...run(day), storage: { ...storage, write } }).catch(() => undefined);
+      return date(day, 0, OWN, write).catch(() => undefined);
     },
     list: async (day: number) => listNames(selectOrdered(await readBackups(storage, "home"), toDate(day))),
     findNewest: async (day: number) => {
@@ -93,12 +106,22 @@ it("keepDays expires a backup that was dated next year, by its corrected date", 
   expect(await expire(9, { days: 7 })).toContain(misdated);
 });
 
-it("leaves the dates of another hypervisor's backups alone", async () => {
+it("a lab leaves the dates of the real cluster's backups alone", async () => {
   const { write, storage } = await openLocation();
   const file = originFileName(await write(5));
   const before = await storage.read(file);
   await write(0, 0, { ...OWN, hypervisor: "lab:home" });
   expect(await storage.read(file)).toEqual(before);
+});
+
+it("a backup from the future is passed over if its origin is lost, or cannot be corrected", async () => {
+  for (const isLost of [true, false]) {
+    const { write, storage, list } = await openLocation();
+    const [first, future] = [await write(0), await write(400)];
+    if (isLost) await storage.remove(originFileName(future));
+    const last = await write(2, 0, OWN, refuse);
+    expect(await list(3)).toEqual([last, first]);
+  }
 });
 
 describe("with backups of an earlier release", () => {

@@ -1,87 +1,92 @@
+import { isFailure } from "../../../support/errors/failure.ts";
 import type { Report } from "../../../support/journal/step.ts";
 import { readRecords, writeRecord } from "./kept-copies.ts";
-import { isFromFuture, isMisdated, isMisdatedCopy, isUnchecked, mayBeOn, selectOrdered } from "./order.ts";
+import {
+  isFromFuture,
+  isMisdated,
+  isMisdatedCopy,
+  isUnchecked,
+  selectOrdered,
+  sharesOrder,
+} from "./order.ts";
+import type { Origin } from "./origin.ts";
 import type { BackupPlace } from "./rotated-secrets.ts";
 import { formatOrigin, readBackups, readFileless, storeVerified } from "./stored-backups.ts";
-
-interface DatingRun extends BackupPlace {
-  /** As in `Origin`. The backups of other hypervisors are left alone. */
-  readonly hypervisor: string;
-  readonly report: Report;
-  readonly now: () => Date;
-}
 
 const NEVER = new Date(0).toISOString();
 
 /**
- * Returns a date after those of all backups in the location. If one is dated next year, either its clock was wrong or
- * this one is. In both cases it was taken earlier, so it gets a date just before the new one.
- * @param clockError how far a node's clock is behind `now`, in milliseconds. Either of the two may be right
+ * Returns a date after those of the cluster's backups. If one is dated next year, either its clock was wrong or this one
+ * is. In both cases it was taken earlier, so `correctDates` gives it a date just before the new one.
+ * @param clocks the times of this machine and of a node, either of which may be right
  */
-export async function dateBackup(run: DatingRun, clockError = 0) {
-  const found = await readDates(run);
-  const time = run.now().getTime();
-  const [early, late] = [time - Math.max(0, clockError), new Date(time - Math.min(0, clockError))];
-  const oldestFirst = [...found.dates].toSorted(([, one], [, other]) => one.getTime() - other.getTime());
-  const past = oldestFirst.filter(([, taken]) => !isFromFuture({ taken }, late));
-  const future = oldestFirst.slice(past.length).map(([name]) => name);
+export async function dateBackup(place: BackupPlace, writer: Origin, ...clocks: readonly number[]) {
+  const late = new Date(Math.max(...clocks));
+  const { past, future } = await readDates(place, writer, late);
   // The milliseconds give different names to two backups that start together.
-  const taken = Math.max(early, (past.at(-1)?.[1].getTime() ?? 0) + future.length + 1 + (time % 1000));
-  const corrected: string[] = [];
-  // Oldest first, so that the order is right even if this is interrupted.
-  for (const [index, name] of future.entries()) {
-    const date = new Date(taken - future.length + index).toISOString();
-    if (await correctDate(run, found, { name, date, now: late })) corrected.push(name);
-  }
-  if (corrected.length > 0) {
-    const others = corrected.length > 1 ? `, and ${corrected.length - 1} before it` : "";
-    run.report({
-      type: "warning",
-      message: `Dated in the future, and now counted as taken just before ${new Date(taken).toISOString()}: ${corrected.at(-1)}${others}`,
-      hint: "if that time is wrong, correct this machine's clock, and check the time servers in network.ntp",
-    });
-  }
-  const unchecked = found.backups.find((one) => isUnchecked(one) && !future.includes(one.name));
+  const taken = Math.max(Math.min(...clocks), past.latest + future.length + 1 + (late.getTime() % 1000));
+  const correct = async (report: Report) => {
+    const found = await readDates(place, writer, late);
+    // Oldest first, so that the order is right even if this is interrupted.
+    for (const [index, name] of found.future.entries())
+      await correctDate(place, found, {
+        name,
+        date: new Date(taken - found.future.length + index),
+        now: late,
+      });
+    if (future.length > 0) report({ type: "warning", message: describeFuture(future), hint: HINT });
+  };
   return {
     taken: new Date(taken),
-    lastUnchecked: unchecked?.taken.toISOString() ?? NEVER,
-    /** The clock by which retention measures ages. */
-    now: () => new Date(run.now().getTime() + taken - time),
+    /** Call this just before the backup is stored. @returns its `lastUnchecked`, unless a correction has failed */
+    correctDates: async (report: Report): Promise<string | undefined> => {
+      try {
+        if (future.length > 0) await correct(report);
+        return past.lastUnchecked;
+      } catch (error) {
+        if (!isFailure(error)) throw error;
+        report({ type: "warning", message: `${describeFuture(future)}: ${error.message}`, hint: HINT });
+        return undefined;
+      }
+    },
   };
 }
 
-/** `dates` also has those of the backups of which only a list or kept snapshots are left. */
-async function readDates({ storage, castle, hypervisor }: DatingRun) {
-  const [stored, fileless, kept] = await Promise.all([
-    readBackups(storage, castle, 0),
-    readFileless(storage, castle),
-    readRecords(storage, castle),
-  ]);
-  const isRelated = (one: Parameters<typeof mayBeOn>[0]) => mayBeOn(one, hypervisor);
-  const [lists, records] = [[...stored, ...fileless].filter(isRelated), kept.filter(isRelated)];
-  const dates = new Map(records.map(({ backup, taken }) => [backup, new Date(taken)]));
-  for (const { name, taken } of lists) dates.set(name, taken);
-  return { backups: stored.filter(isRelated), lists, records, dates };
+const HINT = "if the new backup's date is wrong, correct this machine's clock, and check network.ntp";
+const describeFuture = (names: readonly string[]) =>
+  `${names.at(-1)} was taken before this backup, but is dated after it`;
+
+/** `future` has names, oldest first: also those of backups of which only a list or kept snapshots are left. */
+async function readDates({ storage, castle }: BackupPlace, writer: Origin, now: Date) {
+  const isRelated = ({ origin }: { readonly origin?: Origin | undefined }) => sharesOrder(origin, writer);
+  const backups = (await readBackups(storage, castle, 0)).filter(isRelated);
+  const lists = [...backups, ...(await readFileless(storage, castle)).filter(isRelated)];
+  const records = (await readRecords(storage, castle)).filter(isRelated);
+  const dates = new Map(
+    records.map((one) => [one.backup, { taken: new Date(one.taken), isMarked: one.isMisdated }]),
+  );
+  for (const { name, taken, origin } of lists) dates.set(name, { taken, isMarked: origin?.isMisdated });
+  const sorted = [...dates].toSorted(([, one], [, other]) => one.taken.getTime() - other.taken.getTime());
+  const future = sorted.flatMap(([name, one]) => (isFromFuture(one, now) && !one.isMarked ? name : []));
+  const unchecked = backups.find((one) => isUnchecked(one) && !isFromFuture(one, now));
+  const latest = sorted.findLast(([, one]) => !isFromFuture(one, now))?.[1].taken.getTime() ?? 0;
+  const past = { latest, lastUnchecked: unchecked?.taken.toISOString() ?? NEVER };
+  return { backups, lists, records, past, future };
 }
 
-/** Returns false if the backup's place is unknown. It is then marked, so that it is not the newest on its date. */
+/** If the backup's place is unknown, it is marked instead, so that it does not become the newest on its date. */
 async function correctDate(
   { storage, castle }: BackupPlace,
   { backups, lists, records }: Awaited<ReturnType<typeof readDates>>,
-  { name, date, now }: { readonly name: string; readonly date: string; readonly now: Date },
-): Promise<boolean> {
-  const [list, copies] = [
-    lists.find((one) => one.name === name),
-    records.filter((one) => one.backup === name),
-  ];
-  // Without an origin, there is no file to correct.
-  if (list !== undefined && (list.origin === undefined || list.origin.isMisdated === true)) return false;
+  { name, date, now }: { readonly name: string; readonly date: Date; readonly now: Date },
+): Promise<void> {
+  const list = lists.find((one) => one.name === name);
+  const copies = records.filter(({ backup }) => backup === name);
   const isUnknown = list
     ? isMisdated(list, backups, now)
     : copies.some((copy) => isMisdatedCopy(copy, selectOrdered(backups, now), now));
-  const change = isUnknown ? { isMisdated: true } : { taken: date };
+  const change = isUnknown ? { isMisdated: true } : { taken: date.toISOString() };
   for (const copy of copies) await writeRecord(storage, castle, { ...copy, ...change });
   const origin = list?.origin && { lastUnchecked: NEVER, ...list.origin, ...change };
   if (origin !== undefined) await storeVerified(storage, ...formatOrigin(name, origin));
-  return !isUnknown;
 }

@@ -1,7 +1,7 @@
 import { mapLimit } from "../../../support/map-limit.ts";
 import { proofFileName } from "./file-name.ts";
 import { readRecords } from "./kept-copies.ts";
-import { isFromFuture, sortByDate } from "./order.ts";
+import { hasWrongDate, sortByDate } from "./order.ts";
 import { measureDistance, type Reader } from "./origin.ts";
 import type { BackupPlace } from "./rotated-secrets.ts";
 import {
@@ -39,11 +39,8 @@ export async function readNewestBackups(place: BackupPlace, search: BackupSearch
   const { reader, now, count, forClaims = false, select } = search;
   const catalog = await openCatalog(place.storage, place.castle);
   // The search goes by the names, so it does not stop at one with a wrong date.
-  const isOwn = ({ origin, taken }: StoredBackup) =>
-    origin !== undefined &&
-    measureDistance(origin, reader) === 0 &&
-    (origin.taken ?? origin.isMisdated) === undefined &&
-    !isFromFuture({ taken }, now);
+  const isOwn = (backup: StoredBackup) =>
+    backup.origin !== undefined && measureDistance(backup.origin, reader) === 0 && !hasWrongDate(backup, now);
   const wanted = forClaims && (await keepsOtherOrigins(place, reader)) ? Infinity : Math.max(count, 1);
   const [newest, verified] = await Promise.all([
     readUntil(catalog.backups, catalog.addOrigin, isOwn, wanted),

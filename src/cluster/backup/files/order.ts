@@ -1,5 +1,6 @@
+import { parseBackupName } from "./file-name.ts";
 import type { StoredCopy } from "./kept-copies.ts";
-import type { Origin } from "./origin.ts";
+import { isLab, type Origin } from "./origin.ts";
 import type { StoredBackup } from "./stored-backups.ts";
 
 /* Backups are ordered by their dates, which `dateBackup` keeps in the order of writing. Earlier releases did not. */
@@ -15,12 +16,21 @@ export function sortByDate(backups: readonly StoredBackup[]): readonly StoredBac
   return backups.toSorted((one, other) => other.taken.getTime() - one.taken.getTime());
 }
 
-/** Also true if the origin is unknown. A cluster keeps its hypervisor when it gets new secrets. */
-export function mayBeOn(
-  { origin }: { readonly origin?: Origin | undefined },
-  hypervisor: string | undefined,
-): boolean {
-  return origin === undefined || hypervisor === undefined || origin.hypervisor === hypervisor;
+/** Whether two origins may be one cluster, before and after it got new secrets or hosts. Only their backups are in order. */
+export function sharesOrder(one: Origin | undefined, other: Origin | undefined): boolean {
+  if (one === undefined || other === undefined || one.hypervisor === other.hypervisor) return true;
+  return one.cluster === other.cluster && !isLab(one) && !isLab(other);
+}
+
+export function hasWrongDate({ origin, taken }: Pick<StoredBackup, "origin" | "taken">, now: Date): boolean {
+  return (origin?.taken ?? origin?.isMisdated) !== undefined || isFromFuture({ taken }, now);
+}
+
+/** In milliseconds. A slow clock may have "corrected" a right date, so the one in the name counts once it has come. */
+export function measureAge(name: string, taken: Date, now: Date): number {
+  const named = parseBackupName(name);
+  const isLater = named !== undefined && named.taken > taken && !isFromFuture(named, now);
+  return now.getTime() - (isLater ? named.taken : taken).getTime();
 }
 
 /** Whether an earlier release has written the backup, and nothing is known to be wrong with its date. */
@@ -33,10 +43,12 @@ export function isUnchecked({ origin }: StoredBackup): boolean {
  * corrects its date. But if 0.5.0 wrote one last night, either may be the newer.
  */
 export function isMisdated(backup: StoredBackup, all: readonly StoredBackup[], now: Date): boolean {
-  const { hypervisor, lastUnchecked = "", isMisdated: isMarked = false } = backup.origin ?? {};
+  const { lastUnchecked, isMisdated: isMarked = false } = backup.origin ?? {};
   if (isMarked || !isFromFuture(backup, now)) return isMarked;
-  const unchecked = all.filter((one) => isUnchecked(one) && mayBeOn(one, hypervisor));
-  return unchecked.some((one) => !isFromFuture(one, now) && one.taken.toISOString() > lastUnchecked);
+  const past = all.filter((one) => !isFromFuture(one, now) && sharesOrder(one.origin, backup.origin));
+  return past.some(
+    (one) => lastUnchecked === undefined || (isUnchecked(one) && one.taken.toISOString() > lastUnchecked),
+  );
 }
 
 /** Leaves out the misdated backups, unless there are no others. */

@@ -1,9 +1,8 @@
 import type { BackupVolumes, HeldVolume } from "./contents.ts";
 import { mergeCopies } from "./copies.ts";
 import { hasShrunk, nameData, selectFuller } from "./data-loss.ts";
-import { parseBackupName } from "./file-name.ts";
 import type { StoredCopy } from "./kept-copies.ts";
-import { isFromFuture, isMisdated, isMisdatedCopy, sortByDate } from "./order.ts";
+import { isMisdated, isMisdatedCopy, measureAge, sortByDate } from "./order.ts";
 import { isSameOrigin, type Origin } from "./origin.ts";
 import { findLevel, isDescribed, type StoredBackup } from "./stored-backups.ts";
 import { DAY_MS } from "../../../support/units.ts";
@@ -34,9 +33,9 @@ export function findExpired(
   if (keepsAll(retention)) return [];
   const { count, days } = retention;
   const newestFirst = sortByDate(backups);
-  // A slow clock may have dated a backup too early, but it does not expire before those that it followed.
+  // A slow clock may have dated a backup too early, so all after the oldest young one are young.
   const lastYoung = newestFirst.findLastIndex(
-    (backup) => days !== undefined && measureAge(backup, now) <= days * DAY_MS,
+    ({ name, taken }) => days !== undefined && measureAge(name, taken, now) <= days * DAY_MS,
   );
   const newestProved = newestFirst.find(({ proof }) => proof !== undefined);
   const newestStarted = newestFirst.find(({ proof }) => proof !== undefined && proof.level !== "data");
@@ -49,12 +48,6 @@ export function findExpired(
     const counted = count !== undefined && index < count;
     return !counted && index > lastYoung;
   });
-}
-
-/** A slow clock may have "corrected" a right date, so the one in the name counts once it has come. */
-function measureAge({ name, taken, origin }: StoredBackup, now: Date): number {
-  const named = origin?.taken === undefined ? undefined : parseBackupName(name);
-  return now.getTime() - (named === undefined || isFromFuture(named, now) ? taken : named.taken).getTime();
 }
 
 /** Whether this snapshot may be the last copy of its data, because no newer backup supersedes it. */

@@ -11,7 +11,7 @@ import type { BackupContents } from "./contents.ts";
 import { parseBackupName } from "./file-name.ts";
 import { isSelectable, nameProxmox, type Origin, originShape } from "./origin.ts";
 import type { BackupStorage } from "./storage/storage.ts";
-import { readCorrectedDate, storeVerified } from "./stored-backups.ts";
+import { openCatalog, readCorrectedDate, storeVerified } from "./stored-backups.ts";
 import { parse } from "yaml";
 
 /*
@@ -22,6 +22,8 @@ import { parse } from "yaml";
 const recordShape = z.object({
   at: z.iso.datetime(),
   origin: originShape,
+  /** The times in the names of the backups that existed, although a wrong clock has dated them after `at`. */
+  alsoFor: z.array(z.string()).optional(),
   /** Entries of the secret store, by name. */
   secrets: z.record(z.string(), z.string()),
 });
@@ -39,11 +41,14 @@ export async function writeRotationRecord(
   record: RotationRecord,
   recipient: string,
 ): Promise<void> {
-  const [last = ""] = await listRecords({ storage, castle });
+  const { backups } = await openCatalog(storage, castle);
+  const alsoFor = backups.map(({ taken }) => taken.toISOString()).filter((taken) => taken >= record.at);
+  const last = (await listRecords({ storage, castle })).find((name) => /^\d{8}T/.test(name)) ?? "";
   const dated = `${record.at.replaceAll(/[-:]/g, "")}.age`;
   // The names give the order, even if a wrong clock has dated the last one next year.
   const name = dated > last ? dated : last.replace(/\.age$/, "_.age");
-  await storeVerified(storage, `${castle}.keys/${name}`, await encryptAge(JSON.stringify(record), recipient));
+  const sealed = await encryptAge(JSON.stringify({ ...record, alsoFor }), recipient);
+  await storeVerified(storage, `${castle}.keys/${name}`, sealed);
 }
 
 /** Their names, newest first. */
@@ -107,14 +112,13 @@ export async function openStoredBackup(
   );
   // A renamed file does not show its cluster's name.
   const { records } = read ?? (await readRecords({ storage, castle: contents.manifest.castle }, identity));
-  const taken = (await readCorrectedDate(storage, name).catch(ignoreFailure)) ?? contents.manifest.taken;
+  const { cluster, taken } = contents.manifest;
   const own = records.filter(
-    ({ origin }) =>
-      origin.cluster === contents.manifest.cluster && isSelectable(origin, readOrigin(contents)),
+    ({ origin }) => origin.cluster === cluster && isSelectable(origin, readOrigin(contents)),
   );
-  const later = own.filter((_, index) => own.slice(0, index + 1).some(({ at }) => at > taken));
+  const first = own.findIndex(({ at, alsoFor }) => at > taken || alsoFor?.includes(taken));
   const secrets = new Map(contents.secrets);
-  for (const record of later)
+  for (const record of first < 0 ? [] : own.slice(first))
     for (const [entry, value] of Object.entries(record.secrets)) secrets.set(entry, new Secret(value));
   // The volumes' password belongs to the location, so the newest one applies even if another cluster has rotated it.
   const [key, saved] = [findVolumesKey(records), contents.secrets.get("volumes-key")];
@@ -122,7 +126,9 @@ export async function openStoredBackup(
     secrets.set("volumes-key", key);
     secrets.set("former-volumes-keys", joinKeys([...splitKeys(secrets.get("former-volumes-keys")), saved]));
   }
-  return { ...contents, manifest: { ...contents.manifest, taken }, secrets };
+  const corrected = (await readCorrectedDate(storage, name).catch(ignoreFailure)) ?? taken;
+  const manifest = { ...contents.manifest, taken: corrected < taken ? corrected : taken };
+  return { ...contents, manifest, secrets };
 }
 
 export function readOrigin({ manifest: { castle, cluster }, spec }: BackupContents): Origin {

@@ -49,7 +49,7 @@ interface BackupTarget {
   /** As in `Origin`. */
   readonly hypervisor: string;
   /** From `dateBackup`. */
-  readonly lastUnchecked?: string;
+  readonly correctDates?: (report: Report) => Promise<string | undefined>;
   readonly cluster?: Cluster | undefined;
   readonly report: Report;
   readonly now: () => Date;
@@ -208,9 +208,10 @@ async function commit(
   name: string,
   volumes: BackupVolumes | undefined,
 ): Promise<WrittenBackup> {
-  const { storage, report, recipient, hypervisor, lastUnchecked } = target;
+  const { storage, report, recipient, hypervisor } = target;
   const origin = { cluster: draft.manifest.cluster, hypervisor };
   const { castle, taken } = draft.manifest;
+  const lastUnchecked = await target.correctDates?.(report);
   if (volumes !== undefined)
     await awaitFormerCopies({ storage, castle }, { name, taken: new Date(taken), origin, volumes });
   let fileKey: Secret | undefined;

@@ -43,11 +43,11 @@ export const backupAge: Check = {
       const message = `the newest backup is ${hours} hours old; the limit is ${maxAgeHours}`;
       return [warningFinding(place, message, fix)];
     }
-    if (isFromFuture({ taken: newest }, at))
-      return [warningFinding(place, "the newest backup is dated in the future, so its age is unknown", fix)];
     if (lacks.length > 0) return [warningFinding(place, `the newest backup lacks ${lacks.join(", ")}`, fix)];
     if (drill?.passed === false)
       return [warningFinding(drill.backup, "it failed a drill", `${VERIFY} --apps`)];
+    if (isFromFuture({ taken: newest }, at))
+      return [warningFinding(place, "the newest backup is dated in the future, so its age is unknown", fix)];
     if (proved) return [];
     return [warningFinding(place, "no backup has been verified", VERIFY)];
   },

@@ -28,7 +28,8 @@ export interface StorageSource {
   readonly backup: StorageObjects;
   /** Undefined if the cluster's etcd cannot be read. */
   readonly live: StorageObjects | undefined;
-  readonly taken: Date;
+  /** Undefined if a wrong clock may have dated the backup. */
+  readonly taken: Date | undefined;
   readonly acceptDataLoss: boolean;
   /** The `accepted` of the plan, once there is one. --accept-data-loss covers no other risk. */
   readonly planned?: readonly string[] | undefined;

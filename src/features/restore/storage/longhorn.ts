@@ -13,7 +13,7 @@ export function compareLonghorn(
   objects: LonghornObjects,
   disks: readonly LonghornDisk[],
   live: LonghornObjects | undefined,
-  taken: Date,
+  taken: Date | undefined,
 ) {
   const states = { backup: objects, live };
   const deletes = deletesOrphans(states);
@@ -37,7 +37,7 @@ export function compareLonghorn(
       ),
     });
   risks.push(...repairs.flatMap((repair) => findFolderRisks(repair, deletes === true)));
-  const notes = repairs.flatMap((repair) => [...repair.notes, ...describeUnused(repair)]);
+  const notes = repairs.flatMap((repair) => [...repair.notes, ...describeChoice(repair)]);
   const orphans = compareOrphans(states, folders, problems);
   risks.push(...orphans.risks);
   notes.push(...orphans.notes);
@@ -73,14 +73,15 @@ function findFolderRisks({ claim, outcome, doubtful, spared }: Repair, deletes: 
   return risks;
 }
 
-function describeUnused({ claim, leftOver, recreated }: Repair): readonly string[] {
+function describeChoice({ claim, leftOver, recreated, undated }: Repair): readonly string[] {
   const groups = [
-    [leftOver, "were outdated at the backup"],
-    [recreated, "are newer, but seem to have been created empty"],
+    [leftOver, "does not use", "were outdated at the backup"],
+    [recreated, "does not use", "are newer, but seem to have been created empty"],
+    [undated, "uses", "may be older than the backup's copy, because a wrong clock has dated that"],
   ] as const;
-  return groups.flatMap(([folders, reason]) =>
+  return groups.flatMap(([folders, verb, reason]) =>
     folders.length > 0
-      ? `castle does not use these folders of ${claim}, which ${reason}: ${describeFolders(folders)}.`
+      ? `castle ${verb} these folders of ${claim}, which ${reason}: ${describeFolders(folders)}.`
       : [],
   );
 }
