@@ -20,15 +20,12 @@ import type { CastleContext } from "./context.ts";
 import { findInfrastructure } from "./infrastructure.ts";
 import { readLiterals } from "../../clients/secrets/values.ts";
 import { listLeaves } from "../../spec/config-tree.ts";
+import type { FileFallback } from "./referenced-files.ts";
 
 /** Milliseconds for nodes that may be off. */
 const ANSWER_TIMEOUT_MS = 2_000;
 
-interface Backup {
-  readonly spec: string;
-  readonly read: (name: string) => Uint8Array | undefined;
-  readonly secrets: ReadonlyMap<string, Secret>;
-}
+type Backup = Omit<FileFallback, "keys">;
 
 /** The strings in the configuration of each node that may exist, by its name. Undefined: they are not known. */
 type NodeStrings = ReadonlyMap<string, ReadonlySet<string> | undefined>;

@@ -8,6 +8,7 @@ import {
   planRequiredParts,
   provideParts,
   readPartsSource,
+  type SelectedParts,
 } from "./parts.ts";
 import { findTerraform, hasHelm, hasTalosctl, needsTerraform } from "./programs.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
@@ -91,13 +92,10 @@ export async function ensureTerraform(context: HostContext, install: boolean): P
   await provideParts(context, openParts(context), ["tofu"]);
 }
 
-interface Prerequisites {
-  readonly store: PartsStore;
-  readonly names: readonly string[];
+interface Prerequisites extends Omit<SelectedParts, "sets"> {
   readonly tools: readonly ToolRequirement[];
   /** Found by earlier checks. */
   readonly problems: readonly CastleError[];
-  readonly runsTerraform: boolean;
   readonly installTools: boolean;
 }
 

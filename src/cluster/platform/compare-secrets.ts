@@ -16,6 +16,7 @@ import { readFluxSecret, SOPS_ENTRIES } from "./sops-secret.ts";
 /** A secret that is both in the store and in the cluster, as fingerprints, never as values. */
 export interface ComparedSecret {
   readonly name: SecretName;
+  /** For example Secret flux-system/sops-age. */
   readonly object: string;
   readonly kept: string | undefined;
   readonly live: string | undefined;

@@ -13,6 +13,7 @@ import type { MachineState } from "../../clients/talos/stage.ts";
 import type { ClusterObjects } from "../../manifests/read/objects/cluster-objects.ts";
 import type { PowerStates } from "./powered-off.ts";
 import type { ClaimState } from "../../cluster/volumes/documents.ts";
+import type { ComparedSecret } from "../../cluster/platform/compare-secrets.ts";
 
 /** A snapshot of a cluster's state as plain data, so that checks can be pure functions. */
 export interface Examination {
@@ -125,19 +126,9 @@ export interface GitExamination {
 export interface StoreExamination {
   readonly unreachable?: never;
   readonly description: string;
-  readonly pairs: readonly StorePair[];
+  readonly pairs: readonly ComparedSecret[];
   /** The names of secrets that have not been written to the store yet. */
   readonly pending: readonly string[];
-}
-
-/** Fingerprints, never values. A missing secret is undefined. */
-export interface StorePair {
-  /** The name in the store, for example sops-age-key. */
-  readonly name: string;
-  /** The object in the cluster, for example Secret flux-system/sops-age. */
-  readonly object: string;
-  readonly kept: string | undefined;
-  readonly live: string | undefined;
 }
 
 export type NodeExamination = ReachableNode | { readonly node: CastleNode; readonly unreachable: string };

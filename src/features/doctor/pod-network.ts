@@ -49,10 +49,6 @@ export function lacksNetwork(network: NetworkChoice, cluster: ClusterExamination
   return needsAgent(network) || listUnconnectedNodes(cluster).length > 0;
 }
 
-export function nameWorkload({ kind, namespace, name }: WorkloadState): string {
-  return `${kind} ${namespace}/${name}`;
-}
-
 export function describeReadiness({ isMissing, ready, wanted }: SystemWorkload): string {
   return isMissing ? "it does not exist" : `${ready} of ${wanted} are ready`;
 }

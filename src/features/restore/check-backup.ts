@@ -7,7 +7,6 @@ import { type BackupLocation, selectBackups } from "../../cluster/context/backup
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { findInfrastructure } from "../../cluster/context/infrastructure.ts";
 import { openSecretStore } from "../../cluster/context/secret-store.ts";
-import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { parseHistory } from "../../cluster/backup/read-etcd.ts";
@@ -19,6 +18,7 @@ import { findDataLoss } from "./data-loss.ts";
 import type { DataLoss } from "./documents.ts";
 import { openNodeClients } from "./restore-secrets.ts";
 import { readStorageObjects, type StorageSource } from "./storage/check-storage.ts";
+import { damagedError } from "../../cluster/backup/files/snapshot/integrity.ts";
 
 /** Verifies the whole backup, and compares it with the running cluster to find out what a restore would lose. */
 export async function checkBackup(
@@ -37,10 +37,9 @@ export async function checkBackup(
       await readBackups(location.storage, castle.name, 0),
     ];
     if (bundle === undefined) {
-      throw new CastleError("backup/damaged", {
-        message: `${location.name} contains no Talos secrets, so a cluster cannot be restored from it`,
-        hint: "castle backup list shows the others",
-      });
+      throw damagedError(
+        `${location.name} contains no Talos secrets, so a cluster cannot be restored from it`,
+      );
     }
     const isRotated = (await findRotated(store, contents.secrets)) !== undefined;
     assertRestorable(

@@ -11,6 +11,7 @@ import type { Castle, Site } from "../../spec/castle.ts";
 import { hasLabServices } from "../../spec/lab.ts";
 import { exists } from "../../support/exists.ts";
 import type { MissingWorkload } from "./documents.ts";
+import { objectName } from "../../manifests/read/objects/manifest.ts";
 
 interface RestoredCastle {
   readonly castle: Castle;
@@ -28,7 +29,7 @@ export async function findMissingWorkloads(
   const sites: MissingWorkload[] = [];
   for (const site of restored.castle.sites ?? []) {
     const object = `Deployment ${siteNamespace(site.name)}/${SITE}`;
-    const image = unready.filter((workload) => formatObject(workload) === object).map(findMissingImage)[0];
+    const image = unready.filter((workload) => objectName(workload) === object).map(findMissingImage)[0];
     if (image !== undefined) {
       sites.push({ object, ...(await advisePublishing(restored, site, `cannot pull ${image}`)) });
     } else if (await hasLostRelease(restored, api, site)) {
@@ -43,17 +44,13 @@ export async function findMissingWorkloads(
   return [...sites, ...others];
 }
 
-function formatObject({ kind, namespace, name }: UnreadyWorkload): string {
-  return `${kind} ${namespace}/${name}`;
-}
-
 function findMissingImage({ pods }: UnreadyWorkload): string | undefined {
   return pods.find(({ missingImage }) => missingImage !== undefined)?.missingImage;
 }
 
 function describeWorkload(workload: UnreadyWorkload): MissingWorkload {
   const { kind, namespace, name, pods } = workload;
-  const object = formatObject(workload);
+  const object = objectName(workload);
   const kubectl = `castle kubectl -- -n ${namespace}`;
   if (pods[0] === undefined) {
     const message =

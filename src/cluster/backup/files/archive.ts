@@ -9,6 +9,7 @@ import { joinChunks, splitChunks } from "../../../support/chunks.ts";
 import { Secret } from "../../../support/secret.ts";
 import { type BackupContents, type Manifest, manifestShape } from "./contents.ts";
 import { sha256 } from "../../../support/sha256.ts";
+import { damagedError } from "./snapshot/integrity.ts";
 
 /*
  * A backup is one file: age around gzip around tar, so that `age -d -i IDENTITY FILE | tar -xz` opens it without castle.
@@ -121,7 +122,7 @@ export async function openBackup(
   const takeListed = (file: string): Buffer => {
     const content = files.get(file);
     if (content === undefined || sha256(content) !== manifest.files[file]) {
-      throw damagedError(name, `${file} does not match the backup's manifest`);
+      throw damagedError(`${name} is damaged: ${file} does not match the backup's manifest`);
     }
     return content;
   };
@@ -153,7 +154,7 @@ async function* decrypt(sealed: Uint8Array, identity: Secret, name: string): Asy
         cause,
       });
     }
-    throw damagedError(name, "it is truncated or was modified", cause);
+    throw damagedError(`${name} is damaged: it is truncated or was modified`, cause);
   }
 }
 
@@ -162,7 +163,7 @@ async function unpack(zipped: AsyncIterable<Uint8Array>, name: string): Promise<
     return await pipeline(zipped, createGunzip(ZLIB), readTarFiles);
   } catch (cause) {
     if (cause instanceof CastleError) throw cause;
-    throw damagedError(name, "the decrypted content is not a castle archive", cause);
+    throw damagedError(`${name} is damaged: the decrypted content is not a castle archive`, cause);
   }
 }
 
@@ -171,16 +172,8 @@ function parse<T>(shape: z.ZodType<T>, content: Buffer | undefined, name: string
     return shape.parse(JSON.parse(content?.toString("utf8") ?? ""));
   } catch {
     // Without the cause: it may quote a secret.
-    throw damagedError(name, "its manifest cannot be read; a newer castle may have written it");
+    throw damagedError(`${name} is damaged: its manifest cannot be read; a newer castle may have written it`);
   }
-}
-
-function damagedError(name: string, why: string, cause?: unknown): CastleError {
-  return new CastleError("backup/damaged", {
-    message: `${name} is damaged: ${why}`,
-    hint: "castle backup list shows the others",
-    cause,
-  });
 }
 
 const TAR_BLOCK_BYTES = 512;

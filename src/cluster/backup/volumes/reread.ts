@@ -34,8 +34,7 @@ export async function rereadData(
       return { detail: `part ${part} of ${PARTS}` };
     } catch (error) {
       if (!isFailure(error) || error.code === "backup/damaged") throw error;
-      const { message, hint } = error;
-      report({ type: "warning", message, ...(hint === undefined ? {} : { hint }) });
+      report({ type: "warning", message: error.message, hint: error.hint });
       return { detail: "left for the next backup", incomplete: true };
     }
   });

@@ -10,6 +10,7 @@ import {
 } from "../../../manifests/platform/storage/layout.ts";
 import { isSameClaim } from "../../volumes/names.ts";
 import { selectByClaim } from "../../volumes/persistent-volumes.ts";
+import { damagedError } from "../files/snapshot/integrity.ts";
 
 /** What a restore does with one volume of a backup, and on which node. */
 export interface VolumeRestore extends VolumeLocation {
@@ -29,10 +30,7 @@ export interface RestoreTargets {
 export function parseHeldClaim({ claim }: Pick<HeldVolume, "claim">): Claim {
   const parsed = parseClaim(claim);
   if (parsed !== undefined) return parsed;
-  throw new CastleError("backup/damaged", {
-    message: `The backup lists ${JSON.stringify(claim)}, which is not the name of a claim`,
-    hint: "castle backup list shows the others",
-  });
+  throw damagedError(`The backup lists ${JSON.stringify(claim)}, which is not the name of a claim`);
 }
 
 /**

@@ -1,11 +1,11 @@
 import { posix } from "node:path";
 import type { BackupContents, HeldVolume } from "../files/contents.ts";
 import type { BackupStorage } from "../files/storage/storage.ts";
-import { CastleError } from "../../../support/errors/castle-error.ts";
 import { splitKeys } from "../../../clients/secrets/former-keys.ts";
 import { volumePath } from "../../../manifests/platform/storage/layout.ts";
 import { assertRepositoryOpens, selectKey, type VolumeRepository } from "./repository.ts";
 import { parseHeldClaim } from "./restore-plan.ts";
+import { damagedError } from "../files/snapshot/integrity.ts";
 
 /**
  * Opens the repository next to a backup with the key inside that backup, and checks that it has these snapshots.
@@ -18,10 +18,7 @@ export async function openRestoreSource(
 ): Promise<VolumeRepository> {
   const key = secrets.get("volumes-key");
   if (key === undefined) {
-    throw new CastleError("backup/damaged", {
-      message: `The backup taken at ${manifest.taken} lists volumes, but lacks their key`,
-      hint: "castle backup list shows the others",
-    });
+    throw damagedError(`The backup taken at ${manifest.taken} lists volumes, but lacks their key`);
   }
   const place = { storage, castle: manifest.castle };
   // A copy of the repository may be from before a rotation.

@@ -283,8 +283,7 @@ async function pruneRepository(
       return { detail: `${unused.length}` };
     } catch (error) {
       if (!isFailure(error)) throw error;
-      const { message, hint } = error;
-      report({ type: "warning", message, ...(hint === undefined ? {} : { hint }) });
+      report({ type: "warning", message: error.message, hint: error.hint });
       return { detail: "left for the next backup", incomplete: true };
     }
   });

@@ -8,10 +8,10 @@ import {
   INSTALL_NETWORK,
   lacksNetwork,
   listAgents,
-  nameWorkload,
   POD_NETWORK,
   type SystemWorkload,
 } from "../pod-network.ts";
+import { objectName } from "../../../manifests/read/objects/manifest.ts";
 
 const CILIUM_OPERATOR = "cilium-operator";
 
@@ -49,7 +49,7 @@ export const systemWorkloads: Check = {
       if (ready > 0 && ready >= possible) return [];
       return {
         severity: ready === 0 ? "critical" : "warning",
-        object: nameWorkload(workload),
+        object: objectName(workload),
         message: describeReadiness(workload),
         fix: `castle kubectl -- -n ${namespace} describe ${kind.toLowerCase()} ${name}`,
       };

@@ -9,12 +9,12 @@ import {
   lacksNetwork,
   listAgents,
   listUnconnectedNodes,
-  nameWorkload,
   type NetworkChoice,
   POD_NETWORK,
   type SystemWorkload,
 } from "../pod-network.ts";
 import { kubectlCommand } from "../../../manifests/read/remedy.ts";
+import { objectName } from "../../../manifests/read/objects/manifest.ts";
 
 /** Without a castle.yaml, the CNI is inferred from the running workloads. */
 const ANY_NETWORK: NetworkChoice = { cni: "none", kubeProxy: true };
@@ -53,7 +53,7 @@ function diagnoseAgent(
   cluster: ClusterExamination,
   agent: SystemWorkload | undefined,
 ): FindingBody {
-  const object = agent === undefined ? POD_NETWORK : nameWorkload(agent);
+  const object = agent === undefined ? POD_NETWORK : objectName(agent);
   const nodes = listUnconnectedNodes(cluster);
   const isInstalled = agent !== undefined && agent.isMissing !== true;
   return {
@@ -76,7 +76,7 @@ function diagnoseAgent(
       ...(agent?.isMissing === true && agent.name === "cilium"
         ? ["Deployment kube-system/cilium-operator"]
         : []),
-      ...cluster.workloads.filter(({ ready, wanted }) => ready < wanted).map(nameWorkload),
+      ...cluster.workloads.filter(({ ready, wanted }) => ready < wanted).map(objectName),
     ],
   };
 }

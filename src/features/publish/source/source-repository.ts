@@ -2,17 +2,15 @@ import { readFile, stat } from "node:fs/promises";
 import { dirname, isAbsolute, join, relative, resolve } from "node:path";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { GitCredentials } from "../../../clients/git/credentials.ts";
-import { Git, type GitCall } from "../../../clients/git/git.ts";
+import { Git, type GitCall, type GitOptions } from "../../../clients/git/git.ts";
 
-export interface SourceAccess {
+export interface SourceAccess extends Pick<GitOptions, "environment" | "signal"> {
   /** A work tree, or a folder in one. */
   readonly folder: string;
-  readonly environment: Readonly<Record<string, string | undefined>>;
   /** By default from the user's own Git settings. */
   readonly credentials?: GitCredentials | undefined;
   /** Submodules that the site does not need, as paths from its folder. */
   readonly skipSubmodules?: readonly string[] | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /** The repository of a site. Castle never changes it. */

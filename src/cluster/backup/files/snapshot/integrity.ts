@@ -11,19 +11,19 @@ const SECTOR_BYTES = 512;
  * @throws CastleError backup/damaged
  */
 export function extractDatabase(snapshot: Buffer, name: string): Buffer {
+  const what = `The etcd snapshot of ${name} is damaged`;
   const size = snapshot.byteLength - HASH_BYTES;
   if (size <= 0 || size % SECTOR_BYTES !== 0) {
-    throw damagedError(name, `${snapshot.byteLength} bytes is not a valid size for a database with its hash`);
+    throw damagedError(
+      `${what}: ${snapshot.byteLength} bytes is not a valid size for a database with its hash`,
+    );
   }
   const database = snapshot.subarray(0, size);
   const hash = computeDigest("sha256", database);
-  if (!hash.equals(snapshot.subarray(size))) throw damagedError(name, "its SHA-256 does not match");
+  if (!hash.equals(snapshot.subarray(size))) throw damagedError(`${what}: its SHA-256 does not match`);
   return database;
 }
 
-function damagedError(name: string, why: string): CastleError {
-  return new CastleError("backup/damaged", {
-    message: `The etcd snapshot of ${name} is damaged: ${why}`,
-    hint: "castle backup list shows the others",
-  });
+export function damagedError(message: string, cause?: unknown): CastleError {
+  return new CastleError("backup/damaged", { message, hint: "castle backup list shows the others", cause });
 }
