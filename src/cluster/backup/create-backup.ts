@@ -123,12 +123,8 @@ async function chooseDate(run: BackupRun, bundle: Secret, clockError: number) {
     });
   }
   const [time, error] = [run.now().getTime(), isWrong ? clockError : 0];
-  const dated = await dateBackup(
-    { storage, castle: castle.name },
-    nameWriter(castle, bundle),
-    time,
-    time - error,
-  );
+  const place = { storage, castle: castle.name };
+  const dated = await dateBackup(place, nameWriter(castle, bundle), time, time - error);
   // By the earlier clock, fewer backups expire.
   return { ...dated, now: () => new Date(run.now().getTime() - Math.max(0, error)) };
 }
@@ -192,15 +188,10 @@ async function writeWithVolumes(
 
 /** Names of the backups that the retention rules would delete if a backup were taken now. */
 export async function previewRetention(
-  {
-    castle,
-    storage,
-    retention,
-    now,
-    store,
-  }: Pick<BackupRun, "castle" | "storage" | "retention" | "now" | "store">,
+  run: Pick<BackupRun, "castle" | "storage" | "retention" | "now" | "store">,
   loadIdentity: () => Promise<Secret>,
 ): Promise<readonly string[]> {
+  const { castle, storage, retention, now, store } = run;
   const stored = await readBackups(storage, castle.name);
   const bundle = stored.length === 0 ? undefined : await store.get("talos-secrets");
   if (bundle === undefined || keepsAll(retention)) return [];
@@ -208,18 +199,10 @@ export async function previewRetention(
   const writer = nameWriter(castle, bundle);
   const own = kept.find((one) => isSameOrigin(one.origin, writer) && !isMisdated(one, kept, now()));
   const taken = new Date(Math.max(now().getTime(), (own?.taken.getTime() ?? 0) + 1));
+  const origin = { ...writer, hasVolumes: false, lastUnchecked: taken.toISOString() };
   // Assumes that it reads the same disks as the newest one.
-  const { volumes } = own ?? {};
-  const next = {
-    name: "",
-    taken,
-    bytes: 0,
-    proof: undefined,
-    volumes,
-    origin: { ...writer, hasVolumes: false, lastUnchecked: taken.toISOString() },
-  };
-  const run = { storage, castle: castle.name, writer, retention, now };
-  return (await readRetentionPlan(run, [next, ...kept])).removed;
+  const next = { name: "", taken, bytes: 0, proof: undefined, volumes: own?.volumes, origin };
+  return (await readRetentionPlan({ ...run, castle: castle.name, writer }, [next, ...kept])).removed;
 }
 
 export async function readSecrets(store: SecretStore): Promise<Map<string, Secret>> {

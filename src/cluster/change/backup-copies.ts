@@ -100,11 +100,8 @@ export async function listOwnCopies(
   );
   if (skipped[0] !== undefined) {
     const message = `${skipped[0].name} is passed over: it was dated in the future`;
-    context.report({
-      type: "warning",
-      message,
-      hint: "check this machine's clock before you restore volumes",
-    });
+    const hint = "check this machine's clock before you restore volumes";
+    context.report({ type: "warning", message, hint });
   }
   // A misdated backup may have a claim's only copy.
   const stock = await listCopies(storage, castle.name, [...backups, ...skipped]);

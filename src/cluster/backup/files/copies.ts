@@ -2,6 +2,7 @@ import { formatBytes } from "../../../support/format.ts";
 import type { HeldVolume } from "./contents.ts";
 import { findLastFull, hasShrunk, nameData } from "./data-loss.ts";
 import { readRecords, type StoredCopy, writeRecord } from "./kept-copies.ts";
+import { isStillMarked } from "./order.ts";
 import { isSameOrigin, type Origin } from "./origin.ts";
 import type { BackupStorage } from "./storage/storage.ts";
 import { readBackups, readFileless, type StoredBackup } from "./stored-backups.ts";
@@ -68,7 +69,12 @@ export function findFullerCopy(
   copies: readonly StoredCopy[],
   chosen: StoredCopy,
 ): { readonly copy: StoredCopy; readonly message: string; readonly hint: string } | undefined {
-  const older = copies.filter((one) => nameData(one) === nameData(chosen) && one.taken < chosen.taken);
+  const older = copies.filter(
+    (one) =>
+      nameData(one) === nameData(chosen) &&
+      one.taken < chosen.taken &&
+      !isStillMarked(one, new Date(chosen.taken)),
+  );
   const copy = findLastFull([{ ...chosen, isMissing: false }, ...older]);
   return (
     copy && {

@@ -125,15 +125,21 @@ it("a backup from the future is passed over if its origin is lost, or cannot be 
 });
 
 describe("with backups of an earlier release", () => {
-  it("one from the future is kept, and never becomes the newest", async () => {
+  it("one from the future is kept and passed over, and does not become the newest on its date", async () => {
     const { write, writeAsEarlierRelease, list, findNewest, expire } = await openLocation();
     await writeAsEarlierRelease(100);
     const second = await writeAsEarlierRelease(1);
     expect(await list(2)).toEqual([second]);
     const third = await write(2);
-    expect(await list(101)).toEqual([third, second]);
+    expect(await list(99)).toEqual([third, second]);
+    expect(await expire(99, { count: 1 })).toEqual([second]);
     expect(await findNewest(101)).toBe(third);
-    expect(await expire(101, { count: 1 })).toEqual([second]);
+  });
+
+  it("they are all in order again once a slow clock is right", async () => {
+    const { write, writeAsEarlierRelease, list } = await openLocation();
+    const names = [await writeAsEarlierRelease(0), await writeAsEarlierRelease(2), await write(1)];
+    expect(await list(3)).toEqual(names.toReversed());
   });
 
   it("a schedule that is not updated yet takes the newest backup, also after two from the future", async () => {

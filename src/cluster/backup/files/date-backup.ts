@@ -1,14 +1,7 @@
 import { isFailure } from "../../../support/errors/failure.ts";
 import type { Report } from "../../../support/journal/step.ts";
 import { readRecords, writeRecord } from "./kept-copies.ts";
-import {
-  isFromFuture,
-  isMisdated,
-  isMisdatedCopy,
-  isUnchecked,
-  selectOrdered,
-  sharesOrder,
-} from "./order.ts";
+import { isFromFuture, isMisdated, isMisdatedCopy, selectOrdered, sharesOrder } from "./order.ts";
 import type { Origin } from "./origin.ts";
 import type { BackupPlace } from "./rotated-secrets.ts";
 import { formatOrigin, readBackups, readFileless, storeVerified } from "./stored-backups.ts";
@@ -25,36 +18,31 @@ export async function dateBackup(place: BackupPlace, writer: Origin, ...clocks: 
   const { past, future } = await readDates(place, writer, late);
   // The milliseconds give different names to two backups that start together.
   const taken = Math.max(Math.min(...clocks), past.latest + future.length + 1 + (late.getTime() % 1000));
-  const correct = async (report: Report) => {
-    const found = await readDates(place, writer, late);
-    // Oldest first, so that the order is right even if this is interrupted.
-    for (const [index, name] of found.future.entries())
-      await correctDate(place, found, {
-        name,
-        date: new Date(taken - found.future.length + index),
-        now: late,
-      });
-    if (future.length > 0) report({ type: "warning", message: describeFuture(future), hint: HINT });
+  /** Call this just before the backup is stored. @returns its `lastUnchecked`, unless a correction has failed */
+  const correctDates = async (report: Report): Promise<string | undefined> => {
+    if (future.length === 0) return past.lastUnchecked;
+    const message = `${future.at(-1)} was taken before this backup, but is dated after it`;
+    const hint = "if the new backup's date is wrong, correct this machine's clock, and check network.ntp";
+    try {
+      // A loss stays reported only while a backup is dated at or after it.
+      const lostAt = new Date(taken - future.length).toISOString();
+      for (const copy of (await readDates(place, writer, late)).records)
+        if (isFromFuture({ taken: copy.lostAt ?? NEVER }, late))
+          await writeRecord(place.storage, place.castle, { ...copy, lostAt });
+      const found = await readDates(place, writer, late);
+      // Oldest first, so that the order is right even if this is interrupted.
+      for (const [index, name] of found.future.entries())
+        await correctDate(place, found, name, new Date(taken - found.future.length + index));
+      report({ type: "warning", message, hint });
+      return past.lastUnchecked;
+    } catch (error) {
+      if (!isFailure(error)) throw error;
+      report({ type: "warning", message: `${message}, and cannot be corrected: ${error.message}`, hint });
+      return undefined;
+    }
   };
-  return {
-    taken: new Date(taken),
-    /** Call this just before the backup is stored. @returns its `lastUnchecked`, unless a correction has failed */
-    correctDates: async (report: Report): Promise<string | undefined> => {
-      try {
-        if (future.length > 0) await correct(report);
-        return past.lastUnchecked;
-      } catch (error) {
-        if (!isFailure(error)) throw error;
-        report({ type: "warning", message: `${describeFuture(future)}: ${error.message}`, hint: HINT });
-        return undefined;
-      }
-    },
-  };
+  return { taken: new Date(taken), correctDates };
 }
-
-const HINT = "if the new backup's date is wrong, correct this machine's clock, and check network.ntp";
-const describeFuture = (names: readonly string[]) =>
-  `${names.at(-1)} was taken before this backup, but is dated after it`;
 
 /** `future` has names, oldest first: also those of backups of which only a list or kept snapshots are left. */
 async function readDates({ storage, castle }: BackupPlace, writer: Origin, now: Date) {
@@ -62,30 +50,29 @@ async function readDates({ storage, castle }: BackupPlace, writer: Origin, now: 
   const backups = (await readBackups(storage, castle, 0)).filter(isRelated);
   const lists = [...backups, ...(await readFileless(storage, castle)).filter(isRelated)];
   const records = (await readRecords(storage, castle)).filter(isRelated);
-  const dates = new Map(
-    records.map((one) => [one.backup, { taken: new Date(one.taken), isMarked: one.isMisdated }]),
-  );
-  for (const { name, taken, origin } of lists) dates.set(name, { taken, isMarked: origin?.isMisdated });
-  const sorted = [...dates].toSorted(([, one], [, other]) => one.taken.getTime() - other.taken.getTime());
-  const future = sorted.flatMap(([name, one]) => (isFromFuture(one, now) && !one.isMarked ? name : []));
-  const unchecked = backups.find((one) => isUnchecked(one) && !isFromFuture(one, now));
-  const latest = sorted.findLast(([, one]) => !isFromFuture(one, now))?.[1].taken.getTime() ?? 0;
+  const dates = new Map(records.map(({ backup, taken }) => [backup, new Date(taken)]));
+  for (const { name, taken } of lists) dates.set(name, taken);
+  const sorted = [...dates].toSorted(([, one], [, other]) => one.getTime() - other.getTime());
+  const future = sorted.flatMap(([name, taken]) => (isFromFuture({ taken }, now) ? name : []));
+  const unchecked = backups.find((one) => one.origin?.lastUnchecked === undefined && !isFromFuture(one, now));
+  const latest = sorted[sorted.length - future.length - 1]?.[1].getTime() ?? 0;
   const past = { latest, lastUnchecked: unchecked?.taken.toISOString() ?? NEVER };
-  return { backups, lists, records, past, future };
+  return { backups, lists, records, past, future, now };
 }
 
-/** If the backup's place is unknown, it is marked instead, so that it does not become the newest on its date. */
+/** If its place among the earlier backups is unknown, it is also marked. */
 async function correctDate(
   { storage, castle }: BackupPlace,
-  { backups, lists, records }: Awaited<ReturnType<typeof readDates>>,
-  { name, date, now }: { readonly name: string; readonly date: Date; readonly now: Date },
+  { backups, lists, records, now }: Awaited<ReturnType<typeof readDates>>,
+  name: string,
+  date: Date,
 ): Promise<void> {
   const list = lists.find((one) => one.name === name);
   const copies = records.filter(({ backup }) => backup === name);
   const isUnknown = list
     ? isMisdated(list, backups, now)
     : copies.some((copy) => isMisdatedCopy(copy, selectOrdered(backups, now), now));
-  const change = isUnknown ? { isMisdated: true } : { taken: date.toISOString() };
+  const change = { taken: date.toISOString(), ...(isUnknown && { isMisdated: true }) };
   for (const copy of copies) await writeRecord(storage, castle, { ...copy, ...change });
   const origin = list?.origin && { lastUnchecked: NEVER, ...list.origin, ...change };
   if (origin !== undefined) await storeVerified(storage, ...formatOrigin(name, origin));

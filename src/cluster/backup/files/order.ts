@@ -23,7 +23,7 @@ export function sharesOrder(one: Origin | undefined, other: Origin | undefined):
 }
 
 export function hasWrongDate({ origin, taken }: Pick<StoredBackup, "origin" | "taken">, now: Date): boolean {
-  return (origin?.taken ?? origin?.isMisdated) !== undefined || isFromFuture({ taken }, now);
+  return origin?.taken !== undefined || isFromFuture({ taken }, now);
 }
 
 /** In milliseconds. A slow clock may have "corrected" a right date, so the one in the name counts once it has come. */
@@ -33,9 +33,9 @@ export function measureAge(name: string, taken: Date, now: Date): number {
   return now.getTime() - (isLater ? named.taken : taken).getTime();
 }
 
-/** Whether an earlier release has written the backup, and nothing is known to be wrong with its date. */
-export function isUnchecked({ origin }: StoredBackup): boolean {
-  return origin?.lastUnchecked === undefined && origin?.isMisdated !== true;
+/** The mark ends on the date in the name: if it was the marker's clock that was wrong, as soon as that is right again. */
+export function isStillMarked(copy: Pick<StoredCopy, "backup" | "isMisdated">, now: Date): boolean {
+  return copy.isMisdated === true && isFromFuture(parseBackupName(copy.backup) ?? { taken: now }, now);
 }
 
 /**
@@ -43,12 +43,12 @@ export function isUnchecked({ origin }: StoredBackup): boolean {
  * corrects its date. But if 0.5.0 wrote one last night, either may be the newer.
  */
 export function isMisdated(backup: StoredBackup, all: readonly StoredBackup[], now: Date): boolean {
-  const { lastUnchecked, isMisdated: isMarked = false } = backup.origin ?? {};
-  if (isMarked || !isFromFuture(backup, now)) return isMarked;
-  const past = all.filter((one) => !isFromFuture(one, now) && sharesOrder(one.origin, backup.origin));
-  return past.some(
-    (one) => lastUnchecked === undefined || (isUnchecked(one) && one.taken.toISOString() > lastUnchecked),
-  );
+  if (isStillMarked({ ...backup.origin, backup: backup.name }, now)) return true;
+  const last = backup.origin?.lastUnchecked;
+  const mayBeLater = ({ origin, taken }: StoredBackup) =>
+    last === undefined || (origin?.lastUnchecked === undefined && taken.toISOString() > last);
+  const isPast = (one: StoredBackup) => !isFromFuture(one, now) && sharesOrder(one.origin, backup.origin);
+  return isFromFuture(backup, now) && all.some((one) => isPast(one) && mayBeLater(one));
 }
 
 /** Leaves out the misdated backups, unless there are no others. */
@@ -61,7 +61,7 @@ export function selectOrdered(backups: readonly StoredBackup[], now: Date): read
 export function isMisdatedCopy(copy: StoredCopy, ordered: readonly StoredBackup[], now: Date): boolean {
   if (ordered.some(({ name }) => name === copy.backup)) return false;
   const isAfterAll = ordered.every(({ taken }) => taken.toISOString() < copy.taken);
-  return copy.isMisdated === true || (isFromFuture(copy, now) && isAfterAll);
+  return isStillMarked(copy, now) || (isFromFuture(copy, now) && isAfterAll);
 }
 
 export function putMisdatedLast(copies: readonly StoredCopy[], ordered: readonly StoredBackup[], now: Date) {

@@ -82,7 +82,7 @@ const originFileShape = originShape
     lastUnchecked: z.iso.datetime().optional(),
     /** Replaces the time in its name, which was in the future when a later backup began. */
     taken: z.iso.datetime().optional(),
-    /** The same, but its place among the other backups is unknown. */
+    /** With `taken`: its place among the backups before that time is unknown. */
     isMisdated: z.boolean().optional(),
   })
   .transform((origin): typeof origin & { readonly isPinned?: boolean } =>
