@@ -25,19 +25,13 @@ import { waitForRecovery } from "../../cluster/node/drain/recovery.ts";
 import { bringBack } from "../../cluster/node/drain/take-down.ts";
 
 /** The nodes that the edited spec no longer has, the last one first. */
-export function findRemovedNodes(
-  { castle }: Pick<CastleRun, "castle">,
-  { castle: edited }: SpecEdit,
-): readonly CastleNode[] {
-  return subtractNodes(castle.nodes, edited.nodes).toReversed();
+export function findRemovedNodes(run: Pick<CastleRun, "castle">, edit: SpecEdit): readonly CastleNode[] {
+  return subtractNodes(run.castle.nodes, edit.castle.nodes).toReversed();
 }
 
 /** The nodes that the edited spec adds. */
-export function findAddedNodes(
-  { castle }: Pick<CastleRun, "castle">,
-  { castle: edited }: SpecEdit,
-): readonly CastleNode[] {
-  return subtractNodes(edited.nodes, castle.nodes);
+export function findAddedNodes(run: Pick<CastleRun, "castle">, edit: SpecEdit): readonly CastleNode[] {
+  return subtractNodes(edit.castle.nodes, run.castle.nodes);
 }
 
 function subtractNodes(nodes: readonly CastleNode[], others: readonly CastleNode[]): readonly CastleNode[] {

@@ -22,24 +22,16 @@ import { warnOfDatedPages } from "./build/unpublished-pages.ts";
 import type { Delivery } from "./delivery/delivery.ts";
 import { assertSupportedLayout } from "./lock/site-lock.ts";
 import { assertArchitecture, CASTLE_BASE_IMAGE, findBase } from "../../clients/registry/base-image.ts";
-import { isPage, packRelease } from "./pack/pack-release.ts";
+import { isPage, type PackOptions, packRelease } from "./pack/pack-release.ts";
 import type { PublishHost } from "./publish-site.ts";
-import { type PackedRelease, publishesRoot, type SiteLock, type SourceFacts } from "./release.ts";
+import { type PackedRelease, publishesRoot } from "./release.ts";
 import { exportCommit } from "./source/export-commit.ts";
 
-export interface ReleaseOptions {
-  /** The site's name. */
-  readonly site: string;
+export interface ReleaseOptions extends Omit<PackOptions, "output" | "layout"> {
   /** The host that serves the site; pages that link to another host are an error. Undefined: not known. */
   readonly host?: string | undefined;
-  readonly source: SourceFacts;
-  readonly lock: SiteLock;
-  /** OCI layout of the lock's base. */
-  readonly base: string;
   /** An empty or missing folder; the caller removes it when the release is pushed. */
   readonly work: string;
-  /** Folder for layers and resized pictures of earlier releases; may be deleted at any time. */
-  readonly cache: string;
   /** The caller's environment; the site's program gets only a part of it. */
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Finds castle's own Hugo; undefined if it has another version. */

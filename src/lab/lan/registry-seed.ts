@@ -5,16 +5,12 @@ import { dirname, join } from "node:path";
 import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { exists } from "../../support/exists.ts";
+import type { StoreImage } from "../../parts/store.ts";
 import { parseJson } from "../../support/json.ts";
 import { sha256 } from "../../support/sha256.ts";
 
-export interface SeedImage {
-  /** For example siderolabs/kubelet: what nodes ask for, without the registry's name. */
-  readonly repository: string;
-  readonly tag: string;
-  /** Folder with index.json and blobs/sha256. */
-  readonly layout: string;
-}
+/** Its `repository` is what nodes ask for, without the registry's host: siderolabs/kubelet. */
+export type SeedImage = StoreImage;
 
 const descriptorShape = z.object({
   mediaType: z.string(),

@@ -20,7 +20,7 @@ import { renderSbom } from "./sbom.ts";
 import { listPorts, renderServerConfiguration, SITE_ROOT } from "./server-configuration.ts";
 import { parentFolders, selectContent, siteEntries } from "./site-entries.ts";
 
-interface PackOptions {
+export interface PackOptions {
   readonly site: string;
   readonly source: SourceFacts;
   readonly lock: SiteLock;
@@ -29,6 +29,7 @@ interface PackOptions {
   readonly output: OutputTree;
   /** Folder for the image's OCI layout; empty or missing. */
   readonly layout: string;
+  /** Folder for layers and resized pictures of earlier releases; may be deleted at any time. */
   readonly cache: string;
 }
 
