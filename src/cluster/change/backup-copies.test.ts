@@ -3,10 +3,11 @@ import { beforeEach, expect, it } from "vitest";
 import { openCheckout } from "../../../test/fixtures/checked-out-cluster.ts";
 import { createComputer, createRoot, NAS } from "../../../test/fixtures/checkouts.ts";
 import { backupFileName } from "../backup/files/file-name.ts";
-import { formatSidecars } from "../backup/files/stored-backups.ts";
+import { formatOrigin, formatSidecars, readBackups } from "../backup/files/stored-backups.ts";
+import { known } from "../../spec/known.ts";
 import { openBackupStorage } from "../context/backups.ts";
 import { openSecretStore } from "../context/secret-store.ts";
-import { createCopyReader } from "./backup-copies.ts";
+import { createCopyReader, listOwnCopies } from "./backup-copies.ts";
 
 beforeEach(createRoot);
 
@@ -39,4 +40,18 @@ it("opens a misdated backup that is named, and no other", async () => {
   const misdated = await addBackup(100_000, { claims: { "a/photos": 12 } });
   await addBackup(1, { claims: { "a/photos": 12 } });
   await expect(createCopyReader(context, store)(misdated)).rejects.toThrow(`${misdated} is damaged`);
+});
+
+it("warns if a claim's last copy is in a backup that was misdated", async () => {
+  const { context, store, addBackup } = await openCheckout();
+  await addBackup(1, { claims: { "a/photos": 12 } });
+  const name = await addBackup(2, { claims: { "a/photos": 12 } });
+  const storage = openBackupStorage(context);
+  const origin = known((await readBackups(storage, "fort"))[0]?.origin);
+  await storage.write(...formatOrigin(name, { ...origin, isMisdated: true }));
+  const events: object[] = [];
+  await listOwnCopies({ ...context, report: (event) => void events.push(event) }, store, storage);
+  expect(events).toMatchObject([
+    { message: expect.stringContaining(`${name} has the last copy of a/photos`) },
+  ]);
 });

@@ -3,7 +3,7 @@ import { endWaiting } from "../backup/files/awaited-copies.ts";
 import { completeBackups } from "../backup/files/complete-backups.ts";
 import type { BackupContents } from "../backup/files/contents.ts";
 import { listCopies, noteRestore } from "../backup/files/copies.ts";
-import { isMisdated, isMisdatedCopy, putMisdatedLast } from "../backup/files/order.ts";
+import { isMisdatedCopy, putMisdatedLast } from "../backup/files/order.ts";
 import { describeOrigin, isSameOrigin, nameHypervisor, type Origin } from "../backup/files/origin.ts";
 import { readOrigin } from "../backup/files/rotated-secrets.ts";
 import { createSnapshotApi } from "../backup/files/snapshot/objects.ts";
@@ -95,20 +95,22 @@ export async function listOwnCopies(
     (clusters.length === 0 ? [undefined] : clusters).flatMap((id) => selectBackups(context, described, id)),
   );
   const backups = described.filter((one) => selectable.has(one) || (named !== undefined && isOwn(one)));
-  const skipped = described.filter(
-    (one) => isOwn(one) && !backups.includes(one) && isMisdated(one, described, context.now()),
-  );
-  if (skipped[0] !== undefined) {
-    const message = `${skipped[0].name} is passed over: it was dated in the future`;
-    const hint = "check this machine's clock before you restore volumes";
-    context.report({ type: "warning", message, hint });
-  }
+  const skipped = described.filter((one) => isOwn(one) && !backups.includes(one));
   // A misdated backup may have a claim's only copy.
   const stock = await listCopies(storage, castle.name, [...backups, ...skipped]);
   const copies = putMisdatedLast(stock, backups, context.now()).map((copy) => ({
     ...copy,
     foreignOrigin: copy.origin === undefined || isOwn(copy) ? undefined : describeOrigin(copy.origin),
   }));
+  const doubted = copies.find(
+    (copy) => copy.isMisdated && copy === copies.find(({ claim }) => claim === copy.claim),
+  );
+  const message = skipped[0]
+    ? `${skipped[0].name} is passed over: it was dated in the future`
+    : doubted &&
+      `${doubted.backup} has the last copy of ${doubted.claim}, but its date was in doubt, so another may be newer`;
+  const hint = "check this machine's clock and castle backup list before you restore volumes";
+  if (message !== undefined) context.report({ type: "warning", message, hint });
   const own = backups.filter(isOwn);
   const all = [...own, ...backups.filter((one) => !isOwn(one))];
   // Another cluster's file may need another identity, so it is not used to open this cluster's snapshots.

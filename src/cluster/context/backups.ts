@@ -154,7 +154,7 @@ export function selectBackups(
 ): readonly StoredBackup[] {
   const reader = { hypervisor: nameHypervisor(castle), cluster };
   const selectable = backups.filter(({ origin }) => isSelectable(origin, reader));
-  return sortByOrigin(selectOrdered(selectable, now()), reader);
+  return sortByOrigin(selectOrdered(selectable, now(), reader), reader);
 }
 
 /** Puts the cluster's own backups first. Warns if that passes over a newer one, or if it has none of its own. */

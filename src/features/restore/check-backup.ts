@@ -1,6 +1,7 @@
 import type { BackupContents } from "../../cluster/backup/files/contents.ts";
 import { assertRestorable, checkInstalledTalos, findRotated } from "../../cluster/backup/files/restorable.ts";
 import type { EtcdHistory } from "../../cluster/backup/files/snapshot/history.ts";
+import { parseBackupName } from "../../cluster/backup/files/file-name.ts";
 import { hasWrongDate } from "../../cluster/backup/files/order.ts";
 import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
 import { type BackupLocation, selectBackups } from "../../cluster/context/backups.ts";
@@ -55,13 +56,15 @@ export async function checkBackup(
     const keys = history.keysAt();
     assertBackupCni(castle, location.name, keys);
     const { loss, live } = await compareWithCluster(context, location.name, contents, history);
-    const taken = new Date(contents.manifest.taken);
+    // Not the corrected date, which only gives the order.
+    const taken = parseBackupName(location.name)?.taken ?? new Date(contents.manifest.taken);
     const { origin } = backups.find(({ name }) => name === location.name) ?? {};
     const storage = {
       keys,
       backup: await readStorageObjects(keys, signal),
       live: live && (await readStorageObjects(live, signal)),
-      taken: hasWrongDate({ origin, taken }, now()) ? undefined : taken,
+      taken,
+      isDateInDoubt: hasWrongDate({ origin, taken }, now()),
       acceptDataLoss,
     };
     return { loss, storage, detail: `${history.objects} objects from ${contents.manifest.taken}` };

@@ -53,7 +53,12 @@ export async function applyRetention(
   for (const copy of dropped) if (stored.has(copy.snapshot)) await removeRecord(storage, castle, copy);
   for (const copy of records) {
     const old = stored.get(copy.snapshot);
-    if (old === undefined || old.lostAt !== copy.lostAt || old.decision !== copy.decision)
+    if (
+      !old ||
+      old.lostAt !== copy.lostAt ||
+      old.shrunkAt !== copy.shrunkAt ||
+      old.decision !== copy.decision
+    )
       await writeRecord(storage, castle, copy);
   }
   for (const name of new Set(records.map(({ backup }) => backup)))
@@ -99,6 +104,6 @@ export function warnOfKept(
     hint:
       misdated === undefined
         ? "castle backup list shows their origin"
-        : `check this machine's clock. If it is right, delete ${misdated.name} once a new backup has all the data that you need`,
+        : `check this machine's clock. If it is right, delete ${misdated.name} once a new backup has all the data that you need: from the date in its name, it may count as newer than it is`,
   });
 }

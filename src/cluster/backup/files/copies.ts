@@ -2,7 +2,6 @@ import { formatBytes } from "../../../support/format.ts";
 import type { HeldVolume } from "./contents.ts";
 import { findLastFull, hasShrunk, nameData } from "./data-loss.ts";
 import { readRecords, type StoredCopy, writeRecord } from "./kept-copies.ts";
-import { isStillMarked } from "./order.ts";
 import { isSameOrigin, type Origin } from "./origin.ts";
 import type { BackupStorage } from "./storage/storage.ts";
 import { readBackups, readFileless, type StoredBackup } from "./stored-backups.ts";
@@ -51,15 +50,15 @@ export function mergeCopies(
   })[],
   records: readonly StoredCopy[] = [],
 ): readonly StoredCopy[] {
-  const listed = backups.flatMap(({ name, taken, origin, volumes }) =>
-    (volumes?.held ?? []).map((held) => ({
-      ...held,
+  const listed = backups.flatMap(({ name: backup, taken, origin, volumes }) => {
+    const about = {
       taken: taken.toISOString(),
-      backup: name,
+      backup,
       origin,
       ...(origin?.isMisdated && { isMisdated: true }),
-    })),
-  );
+    };
+    return (volumes?.held ?? []).map((held) => ({ ...held, ...about }));
+  });
   const copies = new Map([...listed, ...records].map((copy) => [`${copy.backup} ${copy.claim}`, copy]));
   return [...copies.values()].toSorted((one, other) => other.taken.localeCompare(one.taken));
 }
@@ -69,12 +68,7 @@ export function findFullerCopy(
   copies: readonly StoredCopy[],
   chosen: StoredCopy,
 ): { readonly copy: StoredCopy; readonly message: string; readonly hint: string } | undefined {
-  const older = copies.filter(
-    (one) =>
-      nameData(one) === nameData(chosen) &&
-      one.taken < chosen.taken &&
-      !isStillMarked(one, new Date(chosen.taken)),
-  );
+  const older = copies.filter((one) => nameData(one) === nameData(chosen) && one.taken < chosen.taken);
   const copy = findLastFull([{ ...chosen, isMissing: false }, ...older]);
   return (
     copy && {

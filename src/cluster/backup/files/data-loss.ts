@@ -70,13 +70,14 @@ export function selectFuller(history: readonly StoredCopy[]): readonly StoredCop
     if (!hasShrunk(newest, copy)) return [];
     const later = existing.filter(({ taken }) => taken > copy.taken);
     const lostAt = findLossTime(copy, later);
+    const { shrunkAt = (later.findLast((one) => hasShrunk(one, copy)) ?? newest).taken } = copy;
     const isShrinking =
-      !isTiny(copy) && measureAge(copy.backup, new Date(copy.taken), new Date(newest.taken)) < SHRINKING_MS;
+      !isTiny(copy) && measureAge(copy.backup, new Date(shrunkAt), new Date(newest.taken)) < SHRINKING_MS;
     if (lostAt === undefined && !isShrinking) return [];
     // A copy that the owner has replaced or released does not stand in for this one.
     const peers = later.filter(({ decision }) => decision === undefined || decision === copy.decision);
     if (peers.some((one) => hasAsMuch(one, copy))) return [];
-    return { ...copy, lostAt };
+    return { ...copy, lostAt, shrunkAt };
   });
   return candidates.filter((copy) => {
     const peers = candidates.filter(({ decision }) => decision === copy.decision);

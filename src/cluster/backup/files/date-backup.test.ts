@@ -124,6 +124,16 @@ it("a backup from the future is passed over if its origin is lost, or cannot be 
   }
 });
 
+it("a location that cannot be read does not prevent a backup, which then counts as unchecked", async () => {
+  const { storage } = await openLocation();
+  const dated = await dateBackup(
+    { storage: { ...storage, list: refuse }, castle: "home" },
+    OWN,
+    toDate(1).getTime(),
+  );
+  expect([dated.taken, await dated.correctDates(() => undefined)]).toEqual([toDate(1), undefined]);
+});
+
 describe("with backups of an earlier release", () => {
   it("one from the future is kept and passed over, and does not become the newest on its date", async () => {
     const { write, writeAsEarlierRelease, list, findNewest, expire } = await openLocation();

@@ -1,4 +1,4 @@
-import { isFailure } from "../../../support/errors/failure.ts";
+import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
 import type { Report } from "../../../support/journal/step.ts";
 import { readRecords, writeRecord } from "./kept-copies.ts";
 import { isFromFuture, isMisdated, isMisdatedCopy, selectOrdered, sharesOrder } from "./order.ts";
@@ -15,12 +15,16 @@ const NEVER = new Date(0).toISOString();
  */
 export async function dateBackup(place: BackupPlace, writer: Origin, ...clocks: readonly number[]) {
   const late = new Date(Math.max(...clocks));
-  const { past, future } = await readDates(place, writer, late);
+  // One unreadable file must not prevent a backup, which then counts as unchecked.
+  const { past, future = [] } = (await readDates(place, writer, late).catch(ignoreFailure)) ?? {};
   // The milliseconds give different names to two backups that start together.
-  const taken = Math.max(Math.min(...clocks), past.latest + future.length + 1 + (late.getTime() % 1000));
+  const taken = Math.max(
+    Math.min(...clocks),
+    (past?.latest ?? 0) + future.length + 1 + (late.getTime() % 1000),
+  );
   /** Call this just before the backup is stored. @returns its `lastUnchecked`, unless a correction has failed */
   const correctDates = async (report: Report): Promise<string | undefined> => {
-    if (future.length === 0) return past.lastUnchecked;
+    if (future.length === 0) return past?.lastUnchecked;
     const message = `${future.at(-1)} was taken before this backup, but is dated after it`;
     const hint = "if the new backup's date is wrong, correct this machine's clock, and check network.ntp";
     try {
@@ -34,7 +38,7 @@ export async function dateBackup(place: BackupPlace, writer: Origin, ...clocks: 
       for (const [index, name] of found.future.entries())
         await correctDate(place, found, name, new Date(taken - found.future.length + index));
       report({ type: "warning", message, hint });
-      return past.lastUnchecked;
+      return past?.lastUnchecked;
     } catch (error) {
       if (!isFailure(error)) throw error;
       report({ type: "warning", message: `${message}, and cannot be corrected: ${error.message}`, hint });

@@ -16,6 +16,8 @@ const recordShape = heldShape.extend({
   origin: originShape.or(z.undefined()),
   /** The time of the first backup in which the claim had lost most of this data. */
   lostAt: z.iso.datetime().optional(),
+  /** The same for a claim that has shrunk by less. */
+  shrunkAt: z.iso.datetime().optional(),
   /** `replaced`: the owner has restored an older copy over this data. `released`: it expires with its backup. */
   decision: z.enum(["replaced", "released"]).optional(),
   /** The claims to which a restore of it has begun, and not ended, and those from `nameMoved` that lack its data. */

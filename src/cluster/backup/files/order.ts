@@ -1,6 +1,6 @@
 import { parseBackupName } from "./file-name.ts";
 import type { StoredCopy } from "./kept-copies.ts";
-import { isLab, type Origin } from "./origin.ts";
+import type { Origin, Reader } from "./origin.ts";
 import type { StoredBackup } from "./stored-backups.ts";
 
 /* Backups are ordered by their dates, which `dateBackup` keeps in the order of writing. Earlier releases did not. */
@@ -16,10 +16,9 @@ export function sortByDate(backups: readonly StoredBackup[]): readonly StoredBac
   return backups.toSorted((one, other) => other.taken.getTime() - one.taken.getTime());
 }
 
-/** Whether two origins may be one cluster, before and after it got new secrets or hosts. Only their backups are in order. */
-export function sharesOrder(one: Origin | undefined, other: Origin | undefined): boolean {
-  if (one === undefined || other === undefined || one.hypervisor === other.hypervisor) return true;
-  return one.cluster === other.cluster && !isLab(one) && !isLab(other);
+/** Only the backups of one hypervisor are in order. A cluster keeps its hypervisor when it gets new secrets. */
+export function sharesOrder(one?: Pick<Origin, "hypervisor">, other?: Pick<Origin, "hypervisor">): boolean {
+  return one === undefined || other === undefined || one.hypervisor === other.hypervisor;
 }
 
 export function hasWrongDate({ origin, taken }: Pick<StoredBackup, "origin" | "taken">, now: Date): boolean {
@@ -34,7 +33,7 @@ export function measureAge(name: string, taken: Date, now: Date): number {
 }
 
 /** The mark ends on the date in the name: if it was the marker's clock that was wrong, as soon as that is right again. */
-export function isStillMarked(copy: Pick<StoredCopy, "backup" | "isMisdated">, now: Date): boolean {
+function isStillMarked(copy: Pick<StoredCopy, "backup" | "isMisdated">, now: Date): boolean {
   return copy.isMisdated === true && isFromFuture(parseBackupName(copy.backup) ?? { taken: now }, now);
 }
 
@@ -51,9 +50,12 @@ export function isMisdated(backup: StoredBackup, all: readonly StoredBackup[], n
   return isFromFuture(backup, now) && all.some((one) => isPast(one) && mayBeLater(one));
 }
 
-/** Leaves out the misdated backups, unless there are no others. */
-export function selectOrdered(backups: readonly StoredBackup[], now: Date): readonly StoredBackup[] {
-  const ordered = backups.filter((backup) => !isMisdated(backup, backups, now));
+/** Leaves out misdated backups and other hosts' future ones, which nobody corrects, unless there are no others. */
+export function selectOrdered(backups: readonly StoredBackup[], now: Date, reader?: Reader) {
+  const hosts = [backups.find((one) => !isFromFuture(one, now))?.origin, ...(reader ? [reader] : [])];
+  const isStray = (one: StoredBackup) =>
+    isFromFuture(one, now) && !hosts.some((host) => sharesOrder(host, one.origin));
+  const ordered = backups.filter((one) => !isMisdated(one, backups, now) && !isStray(one));
   return ordered.length === 0 ? backups : ordered;
 }
 

@@ -7,7 +7,7 @@ import type { BackupStorage, StoredFile } from "./storage/storage.ts";
 import { parseJson } from "../../../support/json.ts";
 import { mapLimit } from "../../../support/map-limit.ts";
 import { sortByDate } from "./order.ts";
-import { isSameOrigin, type Origin, originShape } from "./origin.ts";
+import { isSameOrigin, originShape } from "./origin.ts";
 
 const drillShape = z.object({
   backup: z.string(),
@@ -91,6 +91,8 @@ const originFileShape = originShape
       : origin,
   );
 
+type NewOrigin = Omit<z.infer<typeof originFileShape>, "hasVolumes">;
+
 /** Whether it is known who wrote the backup, and which volumes it has. */
 export function isDescribed({ origin, volumes }: StoredBackup): boolean {
   return origin !== undefined && (!origin.hasVolumes || volumes !== undefined);
@@ -99,11 +101,7 @@ export function isDescribed({ origin, volumes }: StoredBackup): boolean {
 const formatJson = (value: object) => Buffer.from(`${JSON.stringify(value, undefined, 2)}\n`);
 
 /** The unencrypted files next to a backup, by name. */
-export function formatSidecars(
-  name: string,
-  origin: Origin & { readonly lastUnchecked?: string | undefined },
-  volumes: BackupVolumes | undefined,
-) {
+export function formatSidecars(name: string, origin: NewOrigin, volumes: BackupVolumes | undefined) {
   // A reason may quote a pod's output or the names of its files.
   const missing = volumes?.missing.map((gap) => ({ ...gap, reason: "see backup.json in the backup" }));
   return [
@@ -113,12 +111,9 @@ export function formatSidecars(
 }
 
 export function formatOrigin(name: string, origin: z.infer<typeof originFileShape>) {
-  const { hypervisor, hasVolumes, isPinned, lastUnchecked, taken, isMisdated } = origin;
+  const { isPinned, ...fields } = origin;
   const cluster = isPinned === true ? `${PINNED}${origin.cluster}` : origin.cluster;
-  return [
-    originFileName(name),
-    formatJson({ cluster, hypervisor, hasVolumes, lastUnchecked, taken, isMisdated }),
-  ] as const;
+  return [originFileName(name), formatJson({ ...fields, cluster })] as const;
 }
 
 export const PARALLEL_READS = 16;

@@ -1,12 +1,16 @@
-import { applyRetention, readRetentionPlan, warnOfKept } from "../files/apply-retention.ts";
+import {
+  applyRetention,
+  readRetentionPlan,
+  type RetentionRun,
+  warnOfKept,
+} from "../files/apply-retention.ts";
 import { type BackupDraft, sealBackup } from "../files/archive.ts";
 import { awaitFormerCopies } from "../files/awaited-copies.ts";
 import type { BackupVolumes } from "../files/contents.ts";
 import { type DataLoss, listCopies, listLosses } from "../files/copies.ts";
 import { backupFileName } from "../files/file-name.ts";
 import type { Origin } from "../files/origin.ts";
-import { keepsAll, type Retention } from "../files/retention.ts";
-import type { BackupStorage } from "../files/storage/storage.ts";
+import { keepsAll } from "../files/retention.ts";
 import { formatSidecars, readBackups, readFileless, storeVerified } from "../files/stored-backups.ts";
 import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
 import { type Report, runStep } from "../../../support/journal/step.ts";
@@ -39,9 +43,7 @@ import { isExcluded } from "./selection.ts";
 import { type SnapshotRun, snapshotVolumes } from "./snapshot-volumes.ts";
 import { NAMESPACE_OBJECT } from "../../volumes/storage-class.ts";
 
-interface BackupTarget {
-  readonly storage: BackupStorage;
-  readonly retention: Retention;
+interface BackupTarget extends Omit<RetentionRun, "castle" | "writer"> {
   /** The age recipients that the file is encrypted for, separated by spaces. */
   readonly recipient: string;
   /** Opens backups that were renamed. */
@@ -51,8 +53,6 @@ interface BackupTarget {
   /** From `dateBackup`. */
   readonly correctDates?: (report: Report) => Promise<string | undefined>;
   readonly cluster?: Cluster | undefined;
-  readonly report: Report;
-  readonly now: () => Date;
   readonly signal: AbortSignal;
 }
 

@@ -27,7 +27,7 @@ it.each<[string, BackupsExamination, string | undefined]>([
   [
     "from the future",
     { place: "s3://b", newest: hoursAgo(-2), proved: true },
-    "warning: the newest backup is dated in the future, so its age is unknown",
+    "warning: the newest backup is dated in the future",
   ],
   [
     "incomplete",

@@ -47,7 +47,13 @@ export const backupAge: Check = {
     if (drill?.passed === false)
       return [warningFinding(drill.backup, "it failed a drill", `${VERIFY} --apps`)];
     if (isFromFuture({ taken: newest }, at))
-      return [warningFinding(place, "the newest backup is dated in the future, so its age is unknown", fix)];
+      return [
+        warningFinding(
+          place,
+          "the newest backup is dated in the future",
+          `check this machine's clock; ${fix}`,
+        ),
+      ];
     if (proved) return [];
     return [warningFinding(place, "no backup has been verified", VERIFY)];
   },

@@ -28,8 +28,9 @@ export interface StorageSource {
   readonly backup: StorageObjects;
   /** Undefined if the cluster's etcd cannot be read. */
   readonly live: StorageObjects | undefined;
-  /** Undefined if a wrong clock may have dated the backup. */
-  readonly taken: Date | undefined;
+  readonly taken: Date;
+  /** A wrong clock may have set `taken`. */
+  readonly isDateInDoubt?: boolean;
   readonly acceptDataLoss: boolean;
   /** The `accepted` of the plan, once there is one. --accept-data-loss covers no other risk. */
   readonly planned?: readonly string[] | undefined;
@@ -88,12 +89,15 @@ export async function checkStorage(
   return { ...found, ...judge([...risks, ...others], source, notes) };
 }
 
-async function checkLonghorn(survey: DiskSurvey, { keys, live, taken, backup: { longhorn } }: StorageSource) {
+async function checkLonghorn(
+  survey: DiskSurvey,
+  { keys, live, backup: { longhorn }, ...date }: StorageSource,
+) {
   if (longhorn === undefined || longhorn.nodes.length === 0) return { ...NOTHING, risks: [] };
   const known = [...keys.keys()].flatMap((key) => /^\/registry\/minions\/(.+)/.exec(key)?.[1] ?? []);
   const nodes = [...(live?.longhorn?.nodes ?? []), ...longhorn.nodes];
   const disks = await readLonghornDisks(survey, { ...longhorn, nodes }, known);
-  const { edits, ...compared } = compareLonghorn(longhorn, disks, live?.longhorn, taken);
+  const { edits, ...compared } = compareLonghorn(longhorn, disks, live?.longhorn, date);
   const values = encodeEdits(keys, edits);
   if (values === undefined) return { ...NOTHING, risks: [describeUnreadable("edit Longhorn's")] };
   const notes = [...compared.notes, ...describeUnlistedNodes(survey, nodes)];

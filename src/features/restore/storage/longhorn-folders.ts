@@ -12,7 +12,7 @@ export function sortFolders(
   { replicas }: LonghornVolume,
   folders: readonly ReplicaFolder[],
   orphans: LonghornObjects["orphans"],
-  taken: Date | undefined,
+  taken: Date,
 ) {
   const isOrphan = ({ place }: ReplicaFolder) =>
     orphans.some(
@@ -21,7 +21,7 @@ export function sortFolders(
   // A rebuild that was running at the backup finishes without a further write to the head file.
   const leftOver = folders.filter(
     (folder) =>
-      folder.modified < Math.floor((taken?.getTime() ?? 0) / 1000) &&
+      folder.modified < Math.floor(taken.getTime() / 1000) &&
       (replicas.some(isHealthy) || isOrphan(folder)) &&
       !replicas.some((one) => one.spec.failedAt === "" && isNamed(folder, one)),
   );
@@ -48,10 +48,6 @@ export function sortFolders(
     recreated: newer.filter((folder) => usable.includes(folder)),
     /** They were outdated at the backup, and have not changed since. */
     leftOver,
-    /** The backup does not name them as healthy, and its date does not show whether its own copy is newer. */
-    undated: current.filter(
-      (folder) => !taken && !replicas.some((one) => isHealthy(one) && isNamed(folder, one)),
-    ),
     /** All but those that are left over. */
     recent,
   };

@@ -13,7 +13,7 @@ export function compareLonghorn(
   objects: LonghornObjects,
   disks: readonly LonghornDisk[],
   live: LonghornObjects | undefined,
-  taken: Date | undefined,
+  { taken, isDateInDoubt }: { readonly taken: Date; readonly isDateInDoubt?: boolean },
 ) {
   const states = { backup: objects, live };
   const deletes = deletesOrphans(states);
@@ -37,7 +37,13 @@ export function compareLonghorn(
       ),
     });
   risks.push(...repairs.flatMap((repair) => findFolderRisks(repair, deletes === true)));
-  const notes = repairs.flatMap((repair) => [...repair.notes, ...describeChoice(repair)]);
+  for (const { claim, leftOver } of repairs.filter((one) => isDateInDoubt && one.leftOver.length > 0))
+    risks.push({
+      message: `A wrong clock may have dated the backup, so the last writes of ${claim} may be in folders that seem older: ${describeFolders(leftOver)}`,
+      hint: `check this machine's clock; ${NEWER_BACKUP}; or save the data with ${COPY}`,
+      otherwise: "leave these folders unused",
+    });
+  const notes = repairs.flatMap((repair) => [...repair.notes, ...describeUnused(repair)]);
   const orphans = compareOrphans(states, folders, problems);
   risks.push(...orphans.risks);
   notes.push(...orphans.notes);
@@ -73,15 +79,14 @@ function findFolderRisks({ claim, outcome, doubtful, spared }: Repair, deletes: 
   return risks;
 }
 
-function describeChoice({ claim, leftOver, recreated, undated }: Repair): readonly string[] {
+function describeUnused({ claim, leftOver, recreated }: Repair): readonly string[] {
   const groups = [
-    [leftOver, "does not use", "were outdated at the backup"],
-    [recreated, "does not use", "are newer, but seem to have been created empty"],
-    [undated, "uses", "may be older than the backup's copy, because a wrong clock has dated that"],
+    [leftOver, "were outdated at the backup"],
+    [recreated, "are newer, but seem to have been created empty"],
   ] as const;
-  return groups.flatMap(([folders, verb, reason]) =>
+  return groups.flatMap(([folders, reason]) =>
     folders.length > 0
-      ? `castle ${verb} these folders of ${claim}, which ${reason}: ${describeFolders(folders)}.`
+      ? `castle does not use these folders of ${claim}, which ${reason}: ${describeFolders(folders)}.`
       : [],
   );
 }
