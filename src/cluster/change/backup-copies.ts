@@ -105,12 +105,11 @@ export async function listOwnCopies(
   const doubted = copies.find(
     (copy) => copy.isMisdated && copy === copies.find(({ claim }) => claim === copy.claim),
   );
-  const message = skipped[0]
-    ? `${skipped[0].name} is passed over: it was dated in the future`
-    : doubted &&
-      `${doubted.backup} has the last copy of ${doubted.claim}, but its date was in doubt, so another may be newer`;
   const hint = "check this machine's clock and castle backup list before you restore volumes";
-  if (message !== undefined) context.report({ type: "warning", message, hint });
+  const warn = (message: string) => context.report({ type: "warning", message, hint });
+  for (const { name } of skipped.slice(0, 1))
+    warn(`${name} is passed over, except for claims that no other backup has: it was dated in the future`);
+  if (doubted) warn(`${doubted.backup} has the last copy of ${doubted.claim}, but its date is in doubt`);
   const own = backups.filter(isOwn);
   const all = [...own, ...backups.filter((one) => !isOwn(one))];
   // Another cluster's file may need another identity, so it is not used to open this cluster's snapshots.

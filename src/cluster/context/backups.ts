@@ -299,7 +299,8 @@ export async function listWithinTimeout(
   try {
     const storage = cacheReads(openBackupStorage(context, undefined, LOOK_DEADLINE_MS));
     const found = await readNewestBackups({ storage, castle: castle.name }, search);
-    const copies = forClaims ? await listCopies(storage, castle.name, found.backups) : [];
+    const all = [...found.backups, ...(found.skipped ?? [])];
+    const copies = forClaims ? await listCopies(storage, castle.name, all) : [];
     return {
       ...found,
       place: storage.description,

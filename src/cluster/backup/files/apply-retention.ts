@@ -53,12 +53,7 @@ export async function applyRetention(
   for (const copy of dropped) if (stored.has(copy.snapshot)) await removeRecord(storage, castle, copy);
   for (const copy of records) {
     const old = stored.get(copy.snapshot);
-    if (
-      !old ||
-      old.lostAt !== copy.lostAt ||
-      old.shrunkAt !== copy.shrunkAt ||
-      old.decision !== copy.decision
-    )
+    if (!old || (["lostAt", "shrunkAt", "decision"] as const).some((key) => old[key] !== copy[key]))
       await writeRecord(storage, castle, copy);
   }
   for (const name of new Set(records.map(({ backup }) => backup)))

@@ -131,7 +131,10 @@ it("a location that cannot be read does not prevent a backup, which then counts 
     OWN,
     toDate(1).getTime(),
   );
-  expect([dated.taken, await dated.correctDates(() => undefined)]).toEqual([toDate(1), undefined]);
+  const events: object[] = [];
+  const lastUnchecked = await dated.correctDates((event) => void events.push(event));
+  expect([dated.taken, lastUnchecked]).toEqual([toDate(1), undefined]);
+  expect(events).toMatchObject([{ type: "warning", message: expect.stringContaining("cannot be read") }]);
 });
 
 describe("with backups of an earlier release", () => {

@@ -7,6 +7,7 @@ import type { BackupPlace } from "./rotated-secrets.ts";
 import { formatOrigin, readBackups, readFileless, storeVerified } from "./stored-backups.ts";
 
 const NEVER = new Date(0).toISOString();
+const UNREAD = "The earlier backups cannot be read, so this one may not be dated after them";
 
 /**
  * Returns a date after those of the cluster's backups. If one is dated next year, either its clock was wrong or this one
@@ -16,29 +17,28 @@ const NEVER = new Date(0).toISOString();
 export async function dateBackup(place: BackupPlace, writer: Origin, ...clocks: readonly number[]) {
   const late = new Date(Math.max(...clocks));
   // One unreadable file must not prevent a backup, which then counts as unchecked.
-  const { past, future = [] } = (await readDates(place, writer, late).catch(ignoreFailure)) ?? {};
+  const before = await readDates(place, writer, late).catch(ignoreFailure);
+  const { latest = 0, future = [], lastUnchecked } = before ?? {};
   // The milliseconds give different names to two backups that start together.
-  const taken = Math.max(
-    Math.min(...clocks),
-    (past?.latest ?? 0) + future.length + 1 + (late.getTime() % 1000),
-  );
+  const taken = Math.max(Math.min(...clocks), latest + future.length + 1 + (late.getTime() % 1000));
   /** Call this just before the backup is stored. @returns its `lastUnchecked`, unless a correction has failed */
   const correctDates = async (report: Report): Promise<string | undefined> => {
-    if (future.length === 0) return past?.lastUnchecked;
+    if (before === undefined) report({ type: "warning", message: UNREAD, hint: "castle backup list" });
+    if (future.length === 0) return lastUnchecked;
     const message = `${future.at(-1)} was taken before this backup, but is dated after it`;
     const hint = "if the new backup's date is wrong, correct this machine's clock, and check network.ntp";
     try {
       // A loss stays reported only while a backup is dated at or after it.
       const lostAt = new Date(taken - future.length).toISOString();
-      for (const copy of (await readDates(place, writer, late)).records)
-        if (isFromFuture({ taken: copy.lostAt ?? NEVER }, late))
+      for (const copy of await readRecords(place.storage, place.castle))
+        if (sharesOrder(copy.origin, writer) && isFromFuture({ taken: copy.lostAt ?? NEVER }, late))
           await writeRecord(place.storage, place.castle, { ...copy, lostAt });
       const found = await readDates(place, writer, late);
       // Oldest first, so that the order is right even if this is interrupted.
       for (const [index, name] of found.future.entries())
         await correctDate(place, found, name, new Date(taken - found.future.length + index));
       report({ type: "warning", message, hint });
-      return past?.lastUnchecked;
+      return lastUnchecked;
     } catch (error) {
       if (!isFailure(error)) throw error;
       report({ type: "warning", message: `${message}, and cannot be corrected: ${error.message}`, hint });
@@ -60,8 +60,8 @@ async function readDates({ storage, castle }: BackupPlace, writer: Origin, now: 
   const future = sorted.flatMap(([name, taken]) => (isFromFuture({ taken }, now) ? name : []));
   const unchecked = backups.find((one) => one.origin?.lastUnchecked === undefined && !isFromFuture(one, now));
   const latest = sorted[sorted.length - future.length - 1]?.[1].getTime() ?? 0;
-  const past = { latest, lastUnchecked: unchecked?.taken.toISOString() ?? NEVER };
-  return { backups, lists, records, past, future, now };
+  const lastUnchecked = unchecked?.taken.toISOString() ?? NEVER;
+  return { backups, lists, records, latest, future, now, lastUnchecked };
 }
 
 /** If its place among the earlier backups is unknown, it is also marked. */

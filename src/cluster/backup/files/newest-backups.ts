@@ -26,6 +26,8 @@ export interface BackupSearch {
 export interface NewestBackups {
   /** Older ones may be left out, or lack their `volumes` and `proof`. */
   readonly backups: readonly StoredBackup[];
+  /** With `forClaims`: the reader's own misdated ones, which may have a claim's only copy. */
+  readonly skipped?: readonly StoredBackup[];
   /** Set if the volumes of backups before this time were not all read. */
   readonly unreadBefore?: Date | undefined;
 }
@@ -52,8 +54,11 @@ export async function readNewestBackups(place: BackupPlace, search: BackupSearch
   const backups = await mapLimit([...selected.entries()], PARALLEL_READS, async ([index, backup]) =>
     index < count || backup === proved ? catalog.addProof(await catalog.addVolumes(backup)) : backup,
   );
+  const others = newest.filter(({ name }) => forClaims && selected.every((one) => one.name !== name));
+  const own = others.filter(({ origin }) => origin && measureDistance(origin, reader) === 0);
   const isComplete = newest.length === catalog.backups.length && backups.length <= count;
-  return { backups, unreadBefore: isComplete ? undefined : (backups.slice(0, count).at(-1)?.taken ?? now) };
+  const unreadBefore = isComplete ? undefined : (backups.slice(0, count).at(-1)?.taken ?? now);
+  return { backups, skipped: await mapLimit(own, PARALLEL_READS, catalog.addVolumes), unreadBefore };
 }
 
 /** Whether a backup that was not read may have this claim. */

@@ -46,14 +46,9 @@ export const backupAge: Check = {
     if (lacks.length > 0) return [warningFinding(place, `the newest backup lacks ${lacks.join(", ")}`, fix)];
     if (drill?.passed === false)
       return [warningFinding(drill.backup, "it failed a drill", `${VERIFY} --apps`)];
+    const clockFix = `check this machine's clock; ${fix}`;
     if (isFromFuture({ taken: newest }, at))
-      return [
-        warningFinding(
-          place,
-          "the newest backup is dated in the future",
-          `check this machine's clock; ${fix}`,
-        ),
-      ];
+      return [warningFinding(place, "the newest backup is dated in the future", clockFix)];
     if (proved) return [];
     return [warningFinding(place, "no backup has been verified", VERIFY)];
   },

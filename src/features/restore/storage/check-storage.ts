@@ -89,15 +89,14 @@ export async function checkStorage(
   return { ...found, ...judge([...risks, ...others], source, notes) };
 }
 
-async function checkLonghorn(
-  survey: DiskSurvey,
-  { keys, live, backup: { longhorn }, ...date }: StorageSource,
-) {
+async function checkLonghorn(survey: DiskSurvey, source: StorageSource) {
+  const { keys, live } = source;
+  const { longhorn } = source.backup;
   if (longhorn === undefined || longhorn.nodes.length === 0) return { ...NOTHING, risks: [] };
   const known = [...keys.keys()].flatMap((key) => /^\/registry\/minions\/(.+)/.exec(key)?.[1] ?? []);
   const nodes = [...(live?.longhorn?.nodes ?? []), ...longhorn.nodes];
   const disks = await readLonghornDisks(survey, { ...longhorn, nodes }, known);
-  const { edits, ...compared } = compareLonghorn(longhorn, disks, live?.longhorn, date);
+  const { edits, ...compared } = compareLonghorn(longhorn, disks, live?.longhorn, source);
   const values = encodeEdits(keys, edits);
   if (values === undefined) return { ...NOTHING, risks: [describeUnreadable("edit Longhorn's")] };
   const notes = [...compared.notes, ...describeUnlistedNodes(survey, nodes)];

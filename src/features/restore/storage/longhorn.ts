@@ -81,7 +81,7 @@ function findFolderRisks({ claim, outcome, doubtful, spared }: Repair, deletes: 
 
 function describeUnused({ claim, leftOver, recreated }: Repair): readonly string[] {
   const groups = [
-    [leftOver, "were outdated at the backup"],
+    [leftOver, "seem to have been outdated at the backup"],
     [recreated, "are newer, but seem to have been created empty"],
   ] as const;
   return groups.flatMap(([folders, reason]) =>
