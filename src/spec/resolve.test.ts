@@ -54,8 +54,8 @@ describe("resolve", () => {
     expect(castleOf(`${SHORTEST}gitops: {}\nsites: []\n`)).toMatchObject({ sites: [] });
   });
 
-  test("the templates are valid, and the lab template has only the defaults, all claims and metrics-server", () => {
-    const backup = 'backup: { volumes: { include: ["*/*"] } }\n';
+  test("the templates are valid, and the lab template has only the defaults, storage, all claims and metrics-server", () => {
+    const backup = 'storage: { size: 10GiB }\nbackup: { volumes: { include: ["*/*"] } }\n';
     expect(castleOf(renderTemplate("fortress", "lab"))).toEqual(castleOf(SHORTEST + backup + METRICS));
     expect(castleOf(renderTemplate("keep", "proxmox")).hypervisor).toMatchObject({
       kind: "proxmox",

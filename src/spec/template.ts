@@ -31,11 +31,11 @@ nodes:
     cores: ${isLab ? 2 : 4}
     memory: ${isLab ? 2 : 8}GiB
     disk: ${isLab ? 10 : 50}GiB
-${sharedSections(name, kind, "192.168.1.230-192.168.1.239")}`;
+${sharedSections(name, kind, { pool: "192.168.1.230-192.168.1.239", storage: { size: isLab ? "10GiB" : "100GiB" } })}`;
 }
 
 /** The sections of castle.yaml that depend on a Proxmox cluster. */
-export interface ProxmoxSections extends Pick<Spec, "hypervisor" | "network" | "nodes"> {
+export interface ProxmoxSections extends Pick<Spec, "hypervisor" | "network" | "nodes" | "storage"> {
   /** Unused addresses to suggest for the load balancer. */
   readonly pool: string | undefined;
 }
@@ -43,7 +43,7 @@ export interface ProxmoxSections extends Pick<Spec, "hypervisor" | "network" | "
 /** The castle.yaml for a Proxmox cluster that castle has read. */
 export function renderProxmoxSpec(
   name: string,
-  { hypervisor, network, nodes, pool }: ProxmoxSections,
+  { hypervisor, network, nodes, ...others }: ProxmoxSections,
 ): string {
   return `# A cluster on Proxmox VE. The API token comes from PROXMOX_VE_API_TOKEN.
 castle: ${name}
@@ -53,12 +53,12 @@ ${stringify({ hypervisor })}
 # The VIP is the address of the Kubernetes API. Keep it and the nodes' addresses outside your DHCP range.
 ${stringify({ network })}
 # The nodes of a group have consecutive addresses. Three control planes survive the loss of one.
-${stringify({ nodes })}${sharedSections(name, "proxmox", pool ?? "FIRST-LAST")}`;
+${stringify({ nodes })}${sharedSections(name, "proxmox", others)}`;
 }
 
 function labTemplate(name: string): string {
   return `# A lab cluster: real Talos nodes on this machine. Only the name and the hypervisor are required.
-# Every value below except backup and metricsServer is the default; commented lines are examples.
+# Every value below except storage, backup and metricsServer is the default; commented lines are examples.
 castle: ${name}
 hypervisor: lab
 `;
@@ -85,7 +85,11 @@ hypervisor:
 `;
 }
 
-function sharedSections(name: string, kind: HypervisorKind, pool: string): string {
+function sharedSections(
+  name: string,
+  kind: HypervisorKind,
+  { pool = "FIRST-LAST", storage }: Pick<ProxmoxSections, "pool" | "storage">,
+): string {
   // A lab pins no version, because the host's kernel decides which Talos can boot.
   const prefix = kind === "lab" ? "# " : "";
   return `  # Strategic merge patches for one node's Talos machine config.
@@ -93,6 +97,8 @@ function sharedSections(name: string, kind: HypervisorKind, pool: string): strin
   #   ${name}-worker-1:
   #     - machine: { nodeLabels: { disk: fast } }
 
+# A data disk for each worker, and the default storage class on them. The disks outlive their machines.
+${stringify({ storage })}
 ${prefix}talos:
   ${RENOVATE_COMMENTS.talos}
   ${prefix}version: ${DEFAULT_TALOS}
@@ -115,7 +121,6 @@ ${prefix}kubernetes:
 # gitops: { repository: https://git.lan/cluster.git, branch: main, path: clusters/${name} }
 # registry: registry.lan/example # where castle pushes its own images; not needed in a lab
 # secrets: file # or: { infisical: { project: ID, environment: prod } }
-# storage: { size: 100GiB } # a default storage class, on data disks that outlive their machines
 # disks: { encryption: { key: nodeID, state: true } } # or: static, tpm, { kms: https://kms.lan:4443 }
 # sites:
 #   - { name: blog, host: blog.example.org, source: ../blog-src, image: registry.lan/example/blog }

@@ -63,6 +63,7 @@ test("a lab's spec pins no version", async () => {
     "hypervisor",
     "network",
     "nodes",
+    "storage",
     "backup",
     "monitoring",
   ]);
@@ -113,7 +114,8 @@ test("a storage that all hosts have is preferred, and a shared one holds all dis
   const { hosts } = repeat({ storages: [NAS, LOCAL] });
   const { hypervisor, nodes } = await fit({ hosts: { ...hosts, a: { storages: [LOCAL_LVM, NAS, LOCAL] } } });
   expect(hypervisor).toMatchObject({ datastore: "nas", imageDatastore: "local", hosts: ["a", "b", "c"] });
-  expect(nodes.map(({ disk }) => disk)).toEqual([20, 20, 20, 20, 20]);
+  expect(nodes.map(({ disk }) => disk)).toEqual([10, 10, 10, 20, 20]);
+  expect(nodes.flatMap(({ storage }) => storage?.size ?? [])).toEqual([20, 20]);
 });
 
 test("addresses of hosts and guests, and VM IDs in use, are avoided", async () => {

@@ -110,8 +110,10 @@ describe("shift", () => {
 describe("scaling to any node counts", () => {
   const specs = [
     shortest,
-    renderTemplate("fortress", "lab"),
-    renderTemplate("fortress", "proxmox"),
+    // `storage` needs a worker.
+    ...(["lab", "proxmox"] as const).map((kind) =>
+      renderTemplate("fortress", kind).replace(/^storage:\n.*\n/m, ""),
+    ),
     `${shortest}gitops: {}\nnodes:\n  controlPlanes: { addresses: [192.168.1.3, 192.168.1.9, 192.168.1.20] }\n  workers: { count: 3 }\n`,
   ];
 

@@ -96,8 +96,8 @@ function summarize({
   return [
     `Disks on ${datastore}, the Talos image on ${imageDatastore}, ${network.cidr} on ${bridge}, VIP ${network.vip}`,
     ...nodes.map(
-      ({ name, address, host, memory, disk }) =>
-        `  ${name}  ${address}  on ${host}, ${formatSize(memory)} memory, ${disk}GiB disk`,
+      ({ name, address, host, memory, disk, storage }) =>
+        `  ${name}  ${address}  on ${host}, ${formatSize(memory)} memory, ${disk}GiB disk${storage === undefined ? "" : `, ${storage.size}GiB data disk`}`,
     ),
     "Check that these addresses are unused and outside your DHCP range.",
   ];

@@ -41,7 +41,7 @@ export function fitProxmox(inventory: Inventory, options: FitOptions): ProxmoxFi
         "the hosts lack the capacity for a control plane and a worker:",
         ...network.hosts.map((host) => `${host.name}: ${describeRoom(host)}`),
       ].join("\n    "),
-      hint: "each node needs 2 GiB of memory and 10 GiB on a storage for images; each host needs 1 GiB more memory, and 1 GiB on a local directory storage",
+      hint: "each node needs 2 GiB of memory and 10 GiB on a storage for images, and a worker 5 GiB more for its data disk; each host needs 1 GiB more memory, and 1 GiB on a local directory storage",
     };
   }
   const { bridge, gateway, vlan } = network;
@@ -93,6 +93,7 @@ export function fitProxmox(inventory: Inventory, options: FitOptions): ProxmoxFi
           addresses[Math.min(4, addresses.length - workers.hosts.length)],
         ),
       },
+      ...(workers.storage !== undefined && { storage: { size: `${workers.storage}GiB` } }),
       pool,
     },
   };

@@ -21,12 +21,15 @@ const MEMORY_GIB = [
   [2, 4],
   [2, 2],
 ] as const;
+/** The disks of a control plane and of a worker, and the worker's data disk. */
 const DISK_GIB = [
-  [20, 50],
-  [20, 20],
-  [10, 50],
-  [10, 20],
-  [10, 10],
+  [20, 50, 100],
+  [20, 50, 50],
+  [20, 20, 50],
+  [20, 20, 20],
+  [10, 20, 20],
+  [10, 10, 10],
+  [10, 10, 5],
 ] as const;
 const SMALLEST = { memory: 2, disk: 10 } as const;
 const MAX_HOSTS = 5;
@@ -37,18 +40,25 @@ export interface NodeGroup {
   readonly hosts: readonly ProxmoxHost[];
   readonly memory: number;
   readonly disk: number;
+  /** A data disk, in addition to `disk`. */
+  readonly storage?: number;
 }
 
 /** The numbers of nodes, and their sizes in GiB. */
-export type Shape = Readonly<
-  Record<"controlPlanes" | "workers", Record<"count" | "memory" | "disk", number>>
->;
+export interface Shape {
+  readonly controlPlanes: GroupShape;
+  readonly workers: GroupShape;
+}
+
+interface GroupShape extends Omit<NodeGroup, "hosts"> {
+  readonly count: number;
+}
 
 const USUAL_SHAPES = COUNTS.flatMap((count) =>
   MEMORY_GIB.flatMap((memory) =>
     DISK_GIB.map((disk): Shape => {
       const group = (role: 0 | 1) => ({ count: count[role], memory: memory[role], disk: disk[role] });
-      return { controlPlanes: group(0), workers: group(1) };
+      return { controlPlanes: group(0), workers: { ...group(1), storage: disk[2] } };
     }),
   ),
 );
@@ -97,7 +107,7 @@ function score({ disks, image, hosts, controlPlanes, workers }: Placement): read
     controlPlanes.memory + workers.memory,
     // etcd needs the latency of a local disk.
     Number(disks.shared !== true),
-    controlPlanes.disk + workers.disk,
+    sumDisks(controlPlanes) + sumDisks(workers),
     hosts.length,
     Number(disks.type !== "dir"),
     disks.avail ?? 0,
@@ -122,10 +132,9 @@ function listPlacements(
 }
 
 function placeShape(hosts: readonly ProxmoxHost[], { disks, image }: Storages, shape: Shape) {
-  const group = (role: Role, { count, memory, disk }: Shape["workers"]) => ({
+  const group = (role: Role, { count, ...sizes }: GroupShape): NodeGroup => ({
     hosts: Array.from({ length: count }, (_, index) => hostOf(hosts, role, index)),
-    memory,
-    disk,
+    ...sizes,
   });
   return {
     disks,
@@ -136,17 +145,21 @@ function placeShape(hosts: readonly ProxmoxHost[], { disks, image }: Storages, s
   };
 }
 
+function sumDisks({ disk, storage = 0 }: NodeGroup): number {
+  return disk + storage;
+}
+
 function fits(placement: Placement): boolean {
   const { hosts, controlPlanes, workers, disks } = placement;
-  const sum = (size: "memory" | "disk", on: readonly ProxmoxHost[]) =>
+  const sum = (measure: (group: NodeGroup) => number, on: readonly ProxmoxHost[]) =>
     [controlPlanes, workers].reduce(
-      (total, group) => total + group[size] * group.hosts.filter((host) => on.includes(host)).length,
+      (total, group) => total + measure(group) * group.hosts.filter((host) => on.includes(host)).length,
       0,
     );
   return hosts.every((host) => {
     const needed = {
-      memory: sum("memory", [host]),
-      disk: sum("disk", disks.shared === true ? hosts : [host]),
+      memory: sum(({ memory }) => memory, [host]),
+      disk: sum(sumDisks, disks.shared === true ? hosts : [host]),
     };
     return findShortage(host, placement, needed) === undefined;
   });

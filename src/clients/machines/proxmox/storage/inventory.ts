@@ -64,7 +64,12 @@ export async function readDiskInventory(query: ProxmoxQuery, view?: ClusterView)
   const { vmid } = holder ?? wanted;
   const noted = parseNotes(notes ?? "", vmid);
   const online = [...hosts.keys()].filter((host) => hosts.get(host) === "online").sort();
-  const listings = (await Promise.all(online.map((host) => listHost(query, host, noted)))).flat();
+  // Before the first disk, a host without nodes that does not respond counts as offline.
+  const isOptional = (host: string) =>
+    holder === undefined && castle.nodes.every((node) => node.host !== host);
+  const list = (host: string) =>
+    isOptional(host) ? listHost(query, host, noted).catch(ignoreFailure) : listHost(query, host, noted);
+  const listings = (await Promise.all(online.map(list))).flatMap((listing) => listing ?? []);
   const found = collectDisks(listings, vmid);
   const missing = noted.filter((disk) => found.every(({ node }) => node !== disk.node));
   const mayExist = (disk: StoredDisk) =>
