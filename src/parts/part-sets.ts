@@ -21,7 +21,7 @@ export function partSets(
   const cluster: PartSet[] = castle.network?.cni === "cilium" ? ["machines", "cilium"] : ["machines"];
   if (listLabVms({ nodes: castle.nodes ?? [] }).length > 0) cluster.push("vms");
   const hasDisks = castle.nodes?.some(({ storage }) => storage !== undefined) === true;
-  if (hasDisks || (castle.backup?.schedule ?? castle.backup?.volumes) !== undefined) cluster.push("storage");
+  if (hasDisks || castle.backup?.schedule !== undefined) cluster.push("storage");
   if (castle.gitops === undefined) return cluster;
   return [...cluster, "platform", ...ADD_ONS.filter((name) => descriptors[name].isEnabled(castle))];
 }

@@ -27,7 +27,7 @@ export function proxmoxPrograms({
   nodes = [],
   backup,
 }: Partial<Pick<Castle, "sites" | "nodes" | "backup">>): readonly string[] {
-  const hasData = backup?.volumes !== undefined || nodes.some(({ storage }) => storage !== undefined);
+  const hasData = backup?.to !== undefined || nodes.some(({ storage }) => storage !== undefined);
   return ["talosctl", "kubectl", ...(sites.length === 0 ? [] : ["hugo"]), ...(hasData ? ["restic"] : [])];
 }
 

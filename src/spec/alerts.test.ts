@@ -63,7 +63,7 @@ it("keeps values and written URLs out of anything that prints the cluster", () =
 
 it("inserts a value into a URL, without the line end of its file", () => {
   const castle = alertCastle(`backup: { ping: "https://a/\${secret:CHECK}" }`, { CHECK: "b\r\n" });
-  expect(expandValues(castle, castle.backup?.ping ?? new Secret("")).reveal()).toBe("https://a/b");
+  expect(expandValues(castle, castle.backup.ping ?? new Secret("")).reveal()).toBe("https://a/b");
 });
 
 const parse = (locked: { isMissing?: true }, more = "") => {
@@ -77,7 +77,7 @@ const parse = (locked: { isMissing?: true }, more = "") => {
 it("checks the nodes without an alert's value, unless it is known to be missing", () => {
   const castle = parse({});
   expect(listLocked(castle)).toEqual([]);
-  expect(() => expandValues(castle, castle.backup?.ping ?? new Secret(""))).toThrow("is locked");
+  expect(() => expandValues(castle, castle.backup.ping ?? new Secret(""))).toThrow("is locked");
   expect(() => assertUnlocked(parse({ isMissing: true }))).toThrow("is locked");
   expect(listLocked(parse({}, `talos: { patches: [{ machine: { env: { A: "\${PING}" } } }] }`))).toHaveLength(
     1,

@@ -85,7 +85,7 @@ export function listReceiverNames(castle: Castle): readonly string[] {
 }
 
 export function findUnwatchedSchedule(castle: Castle) {
-  const { schedule, ping, metrics } = castle.backup ?? {};
+  const { schedule, ping, metrics } = castle.backup;
   if (schedule === undefined || ping !== undefined || metrics === true) return undefined;
   if (listReceiverNames(castle).length > 0) return undefined;
   return {
@@ -96,7 +96,7 @@ export function findUnwatchedSchedule(castle: Castle) {
 }
 
 export function findIdleMetrics({ backup }: Castle) {
-  if (backup?.metrics !== true || backup.schedule !== undefined) return undefined;
+  if (backup.metrics !== true || backup.schedule !== undefined) return undefined;
   return {
     id: "metrics-without-schedule",
     message: "backup.metrics: no effect without backup.schedule",
@@ -106,7 +106,7 @@ export function findIdleMetrics({ backup }: Castle) {
 
 export function findWrittenTokens({ backup, monitoring }: Castle) {
   const found = [
-    ["backup.ping", backup?.ping?.reveal(), adviseStoring("BACKUP_PING")],
+    ["backup.ping", backup.ping?.reveal(), adviseStoring("BACKUP_PING")],
     ["monitoring.heartbeat", monitoring?.heartbeat?.reveal(), adviseStoring("HEARTBEAT_URL")],
     ["monitoring.receivers.ntfy", monitoring?.receivers?.ntfy?.url.reveal(), adviseStoring("NTFY_URL")],
     ["monitoring.webhook", monitoring?.webhook, "write secret there, and set CASTLE_MONITORING_WEBHOOK once"],

@@ -43,8 +43,7 @@ export interface Castle {
   /** Absent means the encrypted file. */
   readonly secrets?: SecretStore;
   readonly monitoring?: MonitoringSettings;
-  /** Absent: backups are taken by command only, and `castle health` does not check their age. */
-  readonly backup?: BackupSettings;
+  readonly backup: BackupSettings;
   readonly upgrade?: { readonly checks: readonly UpgradeCheck[] };
   readonly disks?: { readonly encryption?: DiskEncryption };
   readonly sites?: readonly Site[];
@@ -129,9 +128,9 @@ interface BackupSettings {
   readonly pingToken?: Secret;
   /** For a Prometheus that castle does not manage. */
   readonly metrics?: boolean;
-  readonly volumes?: VolumeSelection;
-  /** The section has only `volumes`, as `init` and `adopt` write it, so no backup is due. */
-  readonly isSelectionOnly?: true;
+  readonly volumes: VolumeSelection & { readonly include: readonly string[] };
+  /** `backup: off`: data without a recent backup is no finding. Commands still take backups. */
+  readonly isOff?: true;
   /** The age at which a backup is overdue. */
   readonly maxAgeHours: number;
 }

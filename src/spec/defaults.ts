@@ -69,3 +69,6 @@ export const MIN_MEMORY_MIB: Readonly<Record<HypervisorKind, Readonly<Record<Rol
 
 /** GiB */
 export const MIN_DISK_GIB: Readonly<Record<HypervisorKind, number>> = { lab: 4, proxmox: 10 };
+
+/** In `backup.volumes`: present and future claims, except for file shares. */
+export const ALL_CLAIMS = "*/*";

@@ -3,7 +3,7 @@ import { Secret } from "../support/secret.ts";
 import { formatRange } from "./address.ts";
 import type { Castle, IssuerSettings, Site } from "./castle.ts";
 import { omitUndefined } from "./config-tree.ts";
-import { LAB_SITE } from "./defaults.ts";
+import { ALL_CLAIMS, LAB_SITE } from "./defaults.ts";
 import type { Outline } from "./outline.ts";
 import type { Receivers } from "./receivers.ts";
 import type { Spec } from "./schema.ts";
@@ -33,7 +33,7 @@ export function resolvePlatform(spec: Spec, { kind, pool }: Outline): Platform {
     ingress: ingress && omitUndefined({ ...ingress, tls: ingress.tls && certificates(ingress.tls) }),
     gitops: gitops && resolveGitops(castle, gitops),
     secrets: secrets(spec.secrets),
-    backup: backup && backups(backup),
+    backup: resolveBackup(backup),
     monitoring: monitoring && monitors(monitoring),
     sites: sites.map((site) => resolveSite(castle, site)),
   });
@@ -112,16 +112,16 @@ function resolveReceivers(receivers: NonNullable<Monitoring["receivers"]>): Rece
   };
 }
 
-function backups({ volumes, ...settings }: NonNullable<Spec["backup"]>) {
-  const { maxAgeHours = MAX_AGE_HOURS, ping, metrics, ...stated } = settings;
+export function resolveBackup(section: Spec["backup"] = {}): Castle["backup"] {
+  if (section === "off" || section === false) return { ...resolveBackup(), isOff: true };
+  const { maxAgeHours = MAX_AGE_HOURS, ping, metrics, volumes, ...stated } = section;
   const monitor = resolveEndpoint(ping);
   return omitUndefined({
     ...stated,
     ping: monitor?.url,
     pingToken: monitor?.token,
     ...(metrics === true && { metrics }),
-    volumes,
-    ...(volumes !== undefined && Object.keys(settings).length === 0 && { isSelectionOnly: true }),
+    volumes: omitUndefined({ include: volumes?.include ?? [ALL_CLAIMS], exclude: volumes?.exclude }),
     maxAgeHours,
   });
 }

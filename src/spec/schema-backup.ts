@@ -17,7 +17,7 @@ const claims = z
   )
   .max(1_000, { error: "at most 1000 entries" });
 
-export const backupSection = section({
+const settings = section({
   to: text(/^(?:s3:\/\/[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](?:\/\S*)?|(?!s3:)\S.*)$/, placeExpected).describe(
     "Where castle backup writes its files: a folder, relative to castle.yaml or starting with `~/`, s3://BUCKET/PREFIX, or sftp://USER@HOST/PATH. Default: NAME.backups.",
   ),
@@ -41,10 +41,14 @@ export const backupSection = section({
   ),
   volumes: section({
     include: claims.describe(
-      'Claims to back up: `NAMESPACE/CLAIM`, a pattern, or `class:NAME`. `"*/*"` selects all but file shares. Default: only the class `castle`.',
+      'Claims to back up: `NAMESPACE/CLAIM`, a pattern, or `class:NAME`. `"*/*"` selects all but file shares. Default: `["*/*"]`.',
     ),
     exclude: claims.describe("Claims to leave out on purpose, in the same forms. Default: none."),
   })
     .partial()
     .describe("Which persistent volumes a backup contains."),
 }).partial();
+
+export const backupSection = z.union([z.literal("off"), z.literal(false), settings], {
+  error: "off, or a section such as { to: ~/backups }",
+});

@@ -267,7 +267,7 @@ export const specSchema = sectionRequiring(["castle", "hypervisor"], {
   ),
   disks: disksSection.describe("Disk encryption by Talos; no effect in containers."),
   backup: backupSection.describe(
-    "What backups contain, and where they are kept. With any key but `volumes`, castle health checks their age.",
+    "What backups contain, and where they are kept. With `off`, castle health does not report data without a recent backup.",
   ),
   upgrade: upgradeSection.describe("Your own checks for castle upgrade."),
   monitoring: monitoringSection.describe("Metrics and alerts; needs `gitops`. Default: none."),

@@ -75,7 +75,7 @@ function findUnreliableMounts(castle: Castle): SpecWarning | undefined {
 }
 
 function findRefusedSchedule({ backup, talos: { version } }: Castle): SpecWarning | undefined {
-  if (backup?.schedule === undefined || !/^v1\.(?:9\.[0-5]|10\.0)\b/.test(version)) return undefined;
+  if (backup.schedule === undefined || !/^v1\.(?:9\.[0-5]|10\.0)\b/.test(version)) return undefined;
   return {
     id: "talos-refuses-schedule",
     message: `scheduled backups fail in Talos ${version}, whose backup role cannot read etcd's status`,
@@ -84,7 +84,7 @@ function findRefusedSchedule({ backup, talos: { version } }: Castle): SpecWarnin
 }
 
 function findRareSchedule({ backup }: Castle): SpecWarning | undefined {
-  if (backup?.schedule === undefined || backup.maxAgeHours > 48) return undefined;
+  if (backup.schedule === undefined || backup.maxAgeHours > 48) return undefined;
   if (/^@(?:hourly|daily|midnight)$|(?:\s+[*?]){3}$/.test(backup.schedule.trim())) return undefined;
   return {
     id: "rare-backup-schedule",
@@ -94,16 +94,12 @@ function findRareSchedule({ backup }: Castle): SpecWarning | undefined {
 }
 
 function findEmptySelection({ backup }: Castle): SpecWarning | undefined {
-  const { include, exclude = [] } = backup?.volumes ?? {};
-  const all = exclude.find((entry) => /^(?:class:)?[*/]+$/.test(entry));
-  if (all === undefined && (include !== undefined || exclude.length === 0)) return undefined;
+  const all = backup.volumes.exclude?.find((entry) => /^(?:class:)?[*/]+$/.test(entry));
+  if (all === undefined) return undefined;
   return {
     id: "few-volumes-selected",
-    message:
-      all === undefined
-        ? "backup.volumes has only exclude, so backups contain only the claims of the class castle"
-        : `backup.volumes.exclude has "${all}", so backups contain only the claims that include lists by their full names`,
-    hint: 'to back up all other claims, set include: ["*/*"], and exclude only those that need no backup',
+    message: `backup.volumes.exclude has "${all}", so backups contain only the claims that include lists by their full names`,
+    hint: "exclude only the claims that need no backup",
   };
 }
 

@@ -75,7 +75,7 @@ async function backUp() {
       retention: { count: 1 },
       recipient,
       hypervisor: "lab:fort",
-      cluster: { api, nodes: ["w1"], repository },
+      cluster: { api, nodes: ["w1"], openRepository: async () => repository },
       report: () => undefined,
       now: () => new Date(),
       signal,

@@ -109,7 +109,7 @@ async function openRun() {
 
 it("a warning then says so if the backups cannot be read", async () => {
   const run = await openRun();
-  const backup = { to: "castle.yaml", maxAgeHours: 26 };
+  const backup = { to: "castle.yaml", volumes: { include: ["*/*"] }, maxAgeHours: 26 };
   await warnOfLostDisks({ ...run, castle: { ...run.castle, backup } }, run);
   expect(run.report.mock.calls.at(-1)).toMatchObject([{ message: expect.stringContaining("It is unknown") }]);
 });

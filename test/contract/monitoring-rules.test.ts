@@ -12,7 +12,7 @@ import { fortress as plain } from "../fixtures/talos/castle.ts";
 const fortress = {
   ...plain,
   nodes: plain.nodes.map((node) => ({ storage: { size: 10 }, ...node })),
-  backup: { to: "s3://backups", schedule: "0 3 * * *", maxAgeHours: 26 },
+  backup: { to: "s3://backups", schedule: "0 3 * * *", volumes: { include: ["*/*"] }, maxAgeHours: 26 },
 };
 
 const found = await partOrSkip("promtool");

@@ -59,7 +59,7 @@ async function openLocation() {
     const { checks } = judgeHealth({
       ...healthy,
       at: onDay(9),
-      castle: { ...healthy.castle, backup: { maxAgeHours: 999 } },
+      castle: { ...healthy.castle, backup: { volumes: { include: ["*/*"] }, maxAgeHours: 999 } },
       backups,
     });
     return checks.find(({ id }) => id === "backup-age");

@@ -24,7 +24,7 @@ export const runTests = createClusterCommand(async (context, { dryRun, timeout }
 
 export const printRules = createClusterCommand(async (context) => {
   const { castle } = context;
-  if (castle.backup?.schedule === undefined) {
+  if (castle.backup.schedule === undefined) {
     throw new CastleError("command/usage", {
       message: "The rules are for scheduled backups, and castle.yaml has no backup.schedule",
       hint: "set backup.schedule and backup.metrics: true",

@@ -24,7 +24,6 @@ import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
 import { readComponentImages, versionOfImage } from "../../clients/talos/component-images.ts";
 import { getVersion } from "../../clients/talos/machine.ts";
 import { readCredentials } from "../../clients/talos/talosconfig.ts";
-import { backsUpVolumes } from "./volumes/claims/copies.ts";
 import { ensureVolumesKey } from "./volumes/repository.ts";
 import { type WrittenBackup, writeBackup } from "./volumes/write-backup.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
@@ -95,11 +94,6 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
         };
       },
     );
-    if (backsUpVolumes(castle))
-      secrets.set(
-        "volumes-key",
-        await ensureVolumesKey(run.store, { storage: run.storage, castle: castle.name }, run.identity),
-      );
     const { taken, ...clock } = await chooseDate(run, bundle, clockError);
     const written = await writeWithVolumes(
       { ...run, ...clock },
@@ -161,14 +155,14 @@ async function assertVolumesRestored(run: CheckRun): Promise<void> {
 
 async function writeWithVolumes(
   run: BackupRun & Pick<Parameters<typeof writeBackup>[0], "correctDates">,
-  secrets: ReadonlyMap<string, Secret>,
+  secrets: Map<string, Secret>,
   draft: BackupDraft,
 ): Promise<WrittenBackup> {
   const { castle, storage, identity, retention } = run;
   const target = { ...run, hypervisor: nameHypervisor(castle) };
   if (!keepsAll(retention))
     await completeBackups(storage, await readBackups(storage, castle.name), { identity, saves: true });
-  const [kubeconfig, key] = [secrets.get("kubeconfig"), secrets.get("volumes-key")];
+  const kubeconfig = secrets.get("kubeconfig");
   const nodes = listStorageNodes(run.castle).map(({ name }) => name);
   if (kubeconfig === undefined) {
     if (nodes.length === 0) return writeBackup(target, draft);
@@ -177,12 +171,17 @@ async function writeWithVolumes(
       hint: "castle up",
     });
   }
-  const repository =
-    !backsUpVolumes(castle) || key === undefined
-      ? undefined
-      : await openVolumeRepository(run, run.storage, key);
+  const openRepository = async () => {
+    const key = await ensureVolumesKey(run.store, { storage, castle: castle.name }, identity);
+    // The draft has this map, and is sealed after the volumes.
+    for (const [name, value] of await readSecrets(run.store)) secrets.set(name, value);
+    return openVolumeRepository(run, storage, key);
+  };
   return withApi(await localKubeconfig(run, kubeconfig), (api) =>
-    writeBackup({ ...target, cluster: { api, nodes, repository, selection: castle.backup?.volumes } }, draft),
+    writeBackup(
+      { ...target, cluster: { api, nodes, openRepository, selection: castle.backup.volumes } },
+      draft,
+    ),
   );
 }
 

@@ -82,7 +82,7 @@ export async function installSchedule(
 async function updateMetrics(run: CastleRun, api: KubernetesApi): Promise<void> {
   const { castle, report, signal } = run;
   const metrics = buildMetrics(await loadAgent("backup-metrics"));
-  const hasOwn = castle.backup?.metrics === true;
+  const hasOwn = castle.backup.metrics === true;
   await (hasOwn || isMonitored(castle)
     ? applyObjects(api, metrics, { force: true, signal })
     : deleteObjects(api, metrics, signal));
@@ -114,14 +114,12 @@ export async function planProtection(
   { castle, infrastructure }: Pick<CastleRun, "castle" | "infrastructure">,
   access: ScheduleAccess,
 ): Promise<Omit<Protection, "recipient">> {
-  const { to: place = "", keep: count, keepDays: days } = castle.backup ?? {};
-  const alerts = (["ping", "metrics"] as const).flatMap((key) =>
-    castle.backup?.[key] ? `backup.${key}` : [],
-  );
+  const { to: place = "", keep: count, keepDays: days } = castle.backup;
+  const alerts = (["ping", "metrics"] as const).flatMap((key) => (castle.backup[key] ? `backup.${key}` : []));
   const reached = { ...access, endpoint: await reachFromPods(infrastructure, access.endpoint) };
   return {
     place,
-    selection: castle.backup?.volumes,
+    selection: castle.backup.volumes,
     ...(alerts.length > 0 && { alerts }),
     ...("privateKey" in reached ? { sftp: reached } : { s3: settingsShape.shape.s3.parse(reached) }),
     retention: { ...(count === undefined ? {} : { count }), ...(days === undefined ? {} : { days }) },
@@ -145,8 +143,8 @@ async function buildSettings(
     recipient,
     formerRecipients: await listFormerRecipients(run.store),
     volumesKey: volumesKey?.reveal(),
-    ping: castle.backup?.ping && expandValues(castle, castle.backup.ping).reveal(),
-    pingToken: castle.backup?.pingToken && expandValues(castle, castle.backup.pingToken).reveal(),
+    ping: castle.backup.ping && expandValues(castle, castle.backup.ping).reveal(),
+    pingToken: castle.backup.pingToken && expandValues(castle, castle.backup.pingToken).reveal(),
     controlPlanes: controlPlanes(castle).map(({ name, address }) => ({ name, address })),
     storageNodes,
     machineIds: nodes.map(({ status }) => status.nodeInfo.machineID),

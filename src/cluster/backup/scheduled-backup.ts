@@ -104,7 +104,13 @@ async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<Wr
     kubernetes,
     etcd: { revision: String(history.revision), objects: history.objects },
   } as const;
-  const repository = volumesKey === undefined ? undefined : { storage, castle, key: new Secret(volumesKey) };
+  const openRepository = async () => {
+    if (volumesKey !== undefined) return { storage, castle, key: new Secret(volumesKey) };
+    throw new CastleError("backup/schedule", {
+      message: "The schedule has no key for volume backups",
+      hint: "castle up",
+    });
+  };
   return writeBackup(
     {
       storage,
@@ -115,7 +121,7 @@ async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<Wr
       now,
       correctDates,
       signal,
-      cluster: { api, nodes, repository, selection: settings.selection, rereads: true },
+      cluster: { api, nodes, openRepository, selection: settings.selection, rereads: true },
     },
     { manifest, snapshot, configuration: await readFile(join(folder, FILES.configuration)) },
   );

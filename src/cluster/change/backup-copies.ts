@@ -50,8 +50,7 @@ export function createCopyReader(context: CastleContext, store: SecretStore, isF
         message: String(listing.unreachable),
         hint: "castle backup list",
       });
-    const hasClaims =
-      context.castle.backup?.volumes !== undefined && (await store.get("saved-claims")) !== undefined;
+    const hasClaims = (await store.get("saved-claims")) !== undefined;
     return isForPlan || hasClaims || (await mayHaveVolumeBackups(context, store))
       ? readCopies(reaching, store)
       : undefined;

@@ -26,7 +26,10 @@ const store = { ...emptyStore, get: () => Promise.resolve(new Secret(JSON.string
 
 function createContext(env: CastleContext["env"]): CastleContext {
   return {
-    castle: { ...fortress, backup: { to: "s3://backups", schedule: "@daily", maxAgeHours: 26 } },
+    castle: {
+      ...fortress,
+      backup: { to: "s3://backups", schedule: "@daily", volumes: { include: ["*/*"] }, maxAgeHours: 26 },
+    },
     env: { AWS_ENDPOINT_URL_S3: endpoint, AWS_SECRET_ACCESS_KEY: "new", ...env },
     cwd: "",
     executable: "",
@@ -62,7 +65,13 @@ it.each([
 });
 
 describe("before a running node is changed", () => {
-  const backup = { to: "s3://backups", schedule: "@daily", maxAgeHours: 26, keep: 14 };
+  const backup = {
+    to: "s3://backups",
+    schedule: "@daily",
+    volumes: { include: ["*/*"] },
+    maxAgeHours: 26,
+    keep: 14,
+  };
   const installed = { place: backup.to, s3: stored, retention: { count: 14 }, recipient: "age1" };
 
   async function confirm(

@@ -35,7 +35,6 @@ import type { SecretStore } from "../../clients/secrets/store.ts";
 import { findUnwatchedSchedule } from "../../spec/alerts.ts";
 import { hasLabServices } from "../../spec/lab.ts";
 import type { Secret } from "../../support/secret.ts";
-import { backsUpVolumes } from "../backup/volumes/claims/copies.ts";
 import { ensureVolumesKey } from "../backup/volumes/repository.ts";
 import { readStoredAccess, type S3Access, type ScheduleAccess } from "../backup/volumes/schedule/settings.ts";
 import { isIdentityLasting, resolveRecipients } from "../context/recipients.ts";
@@ -49,13 +48,13 @@ const STALE_HINT =
 
 /** @throws CastleError backup/schedule */
 export async function checkScheduleAccess(context: CastleContext): Promise<ScheduleAccess | undefined> {
-  if (context.castle.backup?.schedule === undefined) return undefined;
+  if (context.castle.backup.schedule === undefined) return undefined;
   return resolveAccess(context, openSecretStore(context, context.report));
 }
 
 /** For a dry run, which does not try a key, because that writes to the bucket. @throws CastleError backup/schedule */
 export async function assertScheduleHasKey(context: CastleContext): Promise<void> {
-  if (context.castle.backup?.to?.startsWith("s3://") && !context.env["AWS_ACCESS_KEY_ID"])
+  if (context.castle.backup.to?.startsWith("s3://") && !context.env["AWS_ACCESS_KEY_ID"])
     await checkScheduleAccess(context);
 }
 
@@ -89,7 +88,7 @@ export async function confirmScheduleEarly(
 
 /** Whether castle.yaml or the store has a schedule. A checkout from before the schedule has none, and leaves it running. */
 async function knowsSchedule({ castle, store }: ScheduleRun): Promise<boolean> {
-  return castle.backup?.schedule !== undefined || (await store.get("backup-credentials")) !== undefined;
+  return castle.backup.schedule !== undefined || (await store.get("backup-credentials")) !== undefined;
 }
 
 async function updateSchedule(
@@ -113,7 +112,7 @@ async function updateSchedule(
     // A restored etcd has the settings from the time of its backup.
     const saved = hasEffect(effects, "restore-etcd") ? await readSavedProtection(store) : undefined;
     const before = saved ?? (await withApiRetry(run, () => readProtection(store, api, run.signal)));
-    if (backup?.schedule === undefined) {
+    if (backup.schedule === undefined) {
       await confirmWeakening(run, before, undefined);
       if (await withApiRetry(run, () => removeSchedule(run, api)))
         report({ type: "skipped", ...STEP, reason: "removed; existing backups are kept" });
@@ -124,9 +123,8 @@ async function updateSchedule(
       const access = await agreeOnAccess(edited, before, checked ?? (await resolveAccess(context, store)));
       const identity = await loadUserIdentity(context);
       const storage = openBackupStorage(addAccess(context, access));
-      const volumesKey = backsUpVolumes(castle)
-        ? await ensureVolumesKey(store, { storage, castle: name }, identity)
-        : undefined;
+      // Also without claims: the Job cannot add a key to the store when the first one appears.
+      const volumesKey = await ensureVolumesKey(store, { storage, castle: name }, identity);
       const recipient = await (before === undefined
         ? resolveRecipients(context, store, storage)
         : agreeOnRecipients(context, run, before, identity));
@@ -251,7 +249,7 @@ export async function resolveAccess(
   context: CastleContext,
   store: Pick<SecretStore, "get" | "put">,
 ): Promise<ScheduleAccess> {
-  const { to = "" } = context.castle.backup ?? {};
+  const { to = "" } = context.castle.backup;
   const address = to.startsWith("sftp://") ? parseSftpAddress(to) : undefined;
   const found = await readStoredAccess(store);
   const s3 = address === undefined && found !== undefined && "accessKey" in found ? found : undefined;

@@ -40,7 +40,7 @@ export function createRecovery(
   const openCopies = createCopyReader(context, run.store);
   // The plan of a restore lists every claim of its backup, whatever this checkout excludes.
   const isRestore = hasEffect(effects, "restore-etcd");
-  const selection = isRestore ? undefined : castle.backup?.volumes;
+  const selection = isRestore ? undefined : castle.backup.volumes;
   const decide = (candidates: readonly Candidate[]) => decideRestores(openCopies, selection, candidates);
   const errors = new Map<string, CastleError>();
   const placed: RecoveryHold[] = [];

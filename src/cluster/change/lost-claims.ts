@@ -139,7 +139,7 @@ async function listSelected(
   { castle, signal, store }: CastleRun,
   api: KubernetesApi,
 ): Promise<readonly string[]> {
-  const selections = [castle.backup?.volumes, (await readProtection(store, api, signal))?.selection];
+  const selections = [castle.backup.volumes, (await readProtection(store, api, signal))?.selection];
   return (
     await Promise.all(selections.filter(Boolean).map((selection) => surveyClaims(api, selection, signal)))
   )

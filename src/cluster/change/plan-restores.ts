@@ -57,7 +57,7 @@ export async function planRestores(
   const current = candidates.map((one): Candidate => (isNewEtcd ? { ...one, recovery: undefined } : one));
   const decisions = await checkCopies(
     context,
-    await decideRestores(open, castle.backup?.volumes, current),
+    await decideRestores(open, castle.backup.volumes, current),
     lost.length > 0,
   );
   const restores = listRestoreEffects(decisions)

@@ -56,13 +56,13 @@ export function locateFolder({ env }: Pick<HostContext, "env">, place: string, b
 /** The folder of `backup.to`, or its default. */
 export function locateUsualFolder(context: Pick<CastleContext, "castle" | "env" | "folder">): BackupFolder {
   const { backup, name } = context.castle;
-  return locateFolder(context, backup?.to ?? `${name}.backups`, context.folder);
+  return locateFolder(context, backup.to ?? `${name}.backups`, context.folder);
 }
 
 /** Returns the location of castle.yaml without opening it, so that no key is needed. */
 export function describeUsualPlace(context: CastleContext): string {
   const { path, isRemote } = locateUsualFolder(context);
-  return isRemote === true ? (context.castle.backup?.to ?? "").replace(/\/+$/, "") : path;
+  return isRemote === true ? (context.castle.backup.to ?? "").replace(/\/+$/, "") : path;
 }
 
 /** @throws CastleError backup/place */

@@ -44,7 +44,7 @@ export function openBackupStorage(context: CastleContext, place?: string, deadli
   const { castle, cwd, folder } = context;
   if (place !== undefined) return openStorageAt(context, place, cwd, deadline);
   const { path, problem, isRemote } = locateUsualFolder(context);
-  if (isRemote === true) return openStorageAt(context, castle.backup?.to ?? "", folder, deadline);
+  if (isRemote === true) return openStorageAt(context, castle.backup.to ?? "", folder, deadline);
   // A mistake in castle.yaml stops only new backups.
   if (problem !== undefined) context.report({ type: "warning", ...problem });
   return createFolderStorage(path, deadline);
@@ -56,7 +56,7 @@ export async function addStoredAccess(
   store: Pick<SecretStore, "get">,
 ): Promise<CastleContext> {
   const { castle, env } = context;
-  if (castle.backup?.schedule === undefined || (env["AWS_ACCESS_KEY_ID"] ?? "") !== "") return context;
+  if (castle.backup.schedule === undefined || (env["AWS_ACCESS_KEY_ID"] ?? "") !== "") return context;
   const access = await readStoredAccess(store).catch(ignoreFailure);
   // An SFTP storage reads its keys from the store by itself.
   return access === undefined || "privateKey" in access ? context : addAccess(context, access);

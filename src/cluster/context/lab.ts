@@ -80,7 +80,8 @@ export async function openLab(
   const lab = await startLab(context, folders, settings);
   if (listLabVms(castle).length > 0) await reportAccelerator(context);
   // Commands that create a cluster have provided these parts. The others work without them.
-  for (const set of partSets(castle).filter((name) => name === "cilium" || name === "storage")) {
+  // Any cluster can get a claim, whose backup needs the mover's image.
+  for (const set of [...partSets(castle).filter((name) => name === "cilium"), "storage" as const]) {
     const images = await parts.images([set]).catch(ignoreFailure);
     if (images !== undefined) await lab.control.call("images", { images });
   }

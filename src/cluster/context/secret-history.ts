@@ -63,7 +63,7 @@ export async function openBackupHistory(
 ): Promise<History | undefined> {
   const { castle, folder } = context;
   const usual = join(folder, `${castle.name}.backups`);
-  const location = place ?? castle.backup?.to ?? ((await exists(usual)) ? usual : undefined);
+  const location = place ?? castle.backup.to ?? ((await exists(usual)) ? usual : undefined);
   if (location === undefined) return undefined;
   if (place === undefined && locateUsualFolder(context).isRefused === true) return undefined;
   const { addStoredAccess, openBackupStorage } = await import("./backups.ts");

@@ -12,7 +12,7 @@ import { RENOVATE_COMMENTS } from "../../spec/renovate.ts";
 import { isOlder } from "../../support/version.ts";
 import { readComponentImages, versionOfImage } from "../../clients/talos/component-images.ts";
 import { splitDocuments } from "../../clients/talos/config-text.ts";
-import { ALL_CLAIMS } from "../../cluster/backup/volumes/selection.ts";
+import { ALL_CLAIMS } from "../../spec/defaults.ts";
 import { draftInstaller } from "./draft-image.ts";
 import { draftNodes, draftShapes, findMostCommon } from "./draft-nodes.ts";
 import type { PatchDraft } from "./draft-patches.ts";

@@ -73,7 +73,7 @@ export function listRemains(castle: Castle): readonly string[] {
   return [
     gitops !== undefined &&
       `Flux keeps following ${gitops.path} in the GitOps repository, which is now yours to edit`,
-    backup?.schedule !== undefined &&
+    backup.schedule !== undefined &&
       "the backup schedule keeps running; castle is needed to read its backups",
     listStorageNodes(castle).length > 0 &&
       `keep the VM ${name}.storage: Proxmox deletes the data disks with it`,

@@ -25,7 +25,8 @@ import type { FindSchematic } from "../../clients/talos/read-image.ts";
 import { listResources } from "../../clients/talos/resources.ts";
 import type { Credentials } from "../../clients/talos/talosconfig.ts";
 import { findClaimState } from "../../cluster/backup/volumes/claim-states.ts";
-import { ALL_CLAIMS, surveyClaims } from "../../cluster/backup/volumes/selection.ts";
+import { surveyClaims } from "../../cluster/backup/volumes/selection.ts";
+import { ALL_CLAIMS } from "../../spec/defaults.ts";
 import { findTupprUpgrades } from "../upgrade/tuppr.ts";
 
 const PARALLEL_NODES = 6;

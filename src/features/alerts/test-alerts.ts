@@ -31,8 +31,8 @@ function listChannels(castle: Castle) {
   const { backup, monitoring } = castle;
   const receivers = listReceiverNames(castle);
   const heartbeat = isMonitored(castle) && monitoring?.heartbeat !== undefined;
-  const own = backup?.metrics === true && backup.schedule !== undefined;
-  const ping = backup?.ping && expandValues(castle, backup.ping);
+  const own = backup.metrics === true && backup.schedule !== undefined;
+  const ping = backup.ping && expandValues(castle, backup.ping);
   const managed = receivers.length > 0 || heartbeat;
   if (managed || own || ping !== undefined) return { receivers, heartbeat, managed, own, ping };
   throw new CastleError("platform/no-receiver", {
@@ -76,7 +76,7 @@ export async function testAlerts(context: CastleContext, timeout: number): Promi
     withKubernetesApi(context, store, work);
   const testPing =
     ping &&
-    (castle.backup?.schedule === undefined
+    (castle.backup.schedule === undefined
       ? async () => [describePing(await probePing(ping, signal), "this machine")]
       : inCluster(async (api) => [await testScheduledPing(run, api, ping)]));
   const testManagedStack = inCluster((api) => testManaged(run, api, store));
@@ -150,7 +150,7 @@ async function testPrometheus(
     Promise.all(
       servers.map(async (server) => ({
         id: server.id,
-        ...(await checkPrometheus(server, castle.backup?.schedule !== undefined)),
+        ...(await checkPrometheus(server, castle.backup.schedule !== undefined)),
       })),
     );
   const findReady = async () => (await checkAll()).find(({ problem }) => problem === undefined);

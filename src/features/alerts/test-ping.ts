@@ -48,7 +48,7 @@ export function describePing(result: PingResult, from: string): TestResult {
 /** Tests the ping from a pod like the backup's own. @throws CastleError kubernetes/… */
 export async function testScheduledPing(run: TestRun, api: KubernetesApi, url: Secret): Promise<TestResult> {
   const { castle, signal, timeout } = run;
-  const token = castle.backup?.pingToken && expandValues(castle, castle.backup.pingToken).reveal();
+  const token = castle.backup.pingToken && expandValues(castle, castle.backup.pingToken).reveal();
   const settings = (await find(api, Secrets, { ...SCHEDULE_SECRET, signal }))?.data[FILES.settings] ?? "";
   const installed = settingsShape.safeParse(parseJson(Buffer.from(settings, "base64").toString())).data;
   const cronJob = await readIfExists(api, { path: CRON_JOB_PATH, shape: cronJobShape, signal });

@@ -15,7 +15,7 @@ export async function previewClaims(context: CastleContext): Promise<readonly Ba
   const { castle, report, signal } = context;
   try {
     const claims = await withKubernetesApi(context, openSecretStore(context), (api) =>
-      surveyClaims(api, castle.backup?.volumes, abortAfter(signal, SURVEY_TIMEOUT_MS)),
+      surveyClaims(api, castle.backup.volumes, abortAfter(signal, SURVEY_TIMEOUT_MS)),
     );
     return claims.map((one) =>
       one.choice === "included"

@@ -28,7 +28,10 @@ it("a mistaken backup.to gets no new backup, but --to still works", async () => 
   const { context } = await openCheckout();
   const mistaken = {
     ...context,
-    castle: { ...context.castle, backup: { to: "nas:/backups", maxAgeHours: 24 } },
+    castle: {
+      ...context.castle,
+      backup: { to: "nas:/backups", volumes: { include: ["*/*"] }, maxAgeHours: 24 },
+    },
   };
   expect(() => openTarget(mistaken, {})).toThrow("is a network address");
   expect(openTarget(mistaken, { to: "../nas" }).isUsual).toBe(false);

@@ -67,7 +67,7 @@ export async function takeBackup(
     signal,
   });
   warnOfUntested(context, created.versions);
-  if (isUsual && castle.backup?.to === undefined) await ignoreInGit(storage.description);
+  if (isUsual && castle.backup.to === undefined) await ignoreInGit(storage.description);
   // The key that opens the file is a recipient anyway, so a backup does not write to the checkout for that.
   await (openStoreFile(context)?.archive() ?? recordRecipient(context, store, true));
   const recovery = formatRecoveryList(await takeRecoveryList(context, storage.description));
@@ -81,7 +81,7 @@ async function ping(
   { castle, report, signal }: Pick<CastleRun, "castle" | "report" | "signal">,
   backup: CreatedBackup,
 ) {
-  if (castle.backup?.ping === undefined || castle.backup.schedule !== undefined) return;
+  if (castle.backup.ping === undefined || castle.backup.schedule !== undefined) return;
   try {
     const token = castle.backup.pingToken && expandValues(castle, castle.backup.pingToken);
     const result = await sendPing(expandValues(castle, castle.backup.ping), backup, signal, token);
@@ -141,7 +141,10 @@ async function prepareSftp(
 }
 
 /** @param backup undefined for another location, such as an archive, where only flags delete backups */
-function resolveRetention(backup: Castle["backup"], { keep, keepDays }: BackupOptions): Retention {
+function resolveRetention(
+  backup: Castle["backup"] | undefined,
+  { keep, keepDays }: BackupOptions,
+): Retention {
   const count = keep ?? backup?.keep;
   const days = keepDays ?? backup?.keepDays;
   return { ...(count === undefined ? {} : { count }), ...(days === undefined ? {} : { days }) };

@@ -114,7 +114,7 @@ function describeBackups(examination: Examination): DashboardBackups {
     place,
     proved,
     newest: newest.toISOString(),
-    late: hours >= (castle.backup?.maxAgeHours ?? Infinity),
+    late: hours >= castle.backup.maxAgeHours,
     drill: backups.drill && {
       passed: backups.drill.passed,
       summary: backupAge.describe?.(examination) ?? "",
@@ -127,7 +127,7 @@ function describeBackups(examination: Examination): DashboardBackups {
 }
 
 function describeSchedule(examination: Examination): Pick<DashboardBackups, "schedule"> {
-  const cron = examination.castle.backup?.schedule;
+  const cron = examination.castle.backup.schedule;
   if (cron === undefined) return {};
   const verdict = backupSchedule.judge(examination);
   const problem = "unknown" in verdict ? verdict.unknown : verdict[0]?.message;

@@ -88,7 +88,7 @@ export async function queryCluster(
         ? own && prepareAccessFile(own, "kubeconfig").then(({ content }) => content)
         : readKubeconfig(context, trust, resolve(host.cwd, kubeconfig));
     const reading = credentials
-      ?.then((secret) => readCluster(secret, own?.castle.backup?.volumes, kubeconfig !== undefined, signal))
+      ?.then((secret) => readCluster(secret, own?.castle.backup.volumes, kubeconfig !== undefined, signal))
       .catch(warn("the claims"));
     const bound = Promise.resolve(reading).then((read) => read?.claims);
     const wanted = { patterns, bound, warn: warn("the older backups") };

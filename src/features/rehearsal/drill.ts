@@ -2,7 +2,7 @@ import { formatId } from "../../clients/kubernetes/model/meta.ts";
 import { Pods } from "../../clients/kubernetes/model/pod.ts";
 import { type Api, list } from "../../clients/kubernetes/model/read.ts";
 import { PersistentVolumeClaims } from "../../clients/kubernetes/model/storage.ts";
-import { ALL_CLAIMS } from "../../cluster/backup/volumes/selection.ts";
+import { ALL_CLAIMS } from "../../spec/defaults.ts";
 import { withApiRetry } from "../../cluster/infrastructure/cluster-access.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { runStep } from "../../support/journal/step.ts";

@@ -6,6 +6,7 @@ import { versions } from "../../support/versions.ts";
 import { throwawayHypervisor } from "../../cluster/infrastructure/throwaway-hypervisor.ts";
 import type { Versions } from "../../spec/versions.ts";
 import { selectPortable } from "./portable-patches.ts";
+import { resolveBackup } from "../../spec/resolve-platform.ts";
 
 /** For the containers that stand for physical machines. */
 const FIRST_VM_ID = 100;
@@ -36,6 +37,7 @@ export function createTwinSpec(castle: Castle, running: Versions): Castle {
   const { cidr, prefix, gateway, vip, endpoint, vipWarden, cni, kubeProxy, coreDns } = network;
   return {
     name,
+    backup: resolveBackup("off"),
     network: {
       cidr,
       prefix,

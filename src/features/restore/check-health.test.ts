@@ -11,7 +11,7 @@ it.each([
   ["workloads", { schedule: "@daily" }, false],
 ])("a finding of %s with %o is only a warning: %s", (id, backup, isExcused) => {
   const context = {
-    castle: { ...fortress, backup: { ...backup, maxAgeHours: 26 } },
+    castle: { ...fortress, backup: { ...backup, volumes: { include: ["*/*"] }, maxAgeHours: 26 } },
     report: vi.fn<Report>(),
   };
   const findings = [{ severity: "warning", object: "a", message: "b", fix: "c" }] as const;

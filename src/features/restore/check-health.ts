@@ -78,7 +78,7 @@ export function judgeRestored(
   failing: readonly CheckResult[],
 ): boolean {
   const isExcused = (id: string) =>
-    id === "volume-backups" || (id === "backup-age" && castle.backup?.schedule !== undefined);
+    id === "volume-backups" || (id === "backup-age" && castle.backup.schedule !== undefined);
   for (const { id, findings, unknown } of failing) {
     const prefix = isExcused(id) ? "" : `The check ${id} fails: `;
     for (const { object, message, fix = "castle doctor" } of findings)

@@ -25,7 +25,6 @@ import {
 import { readProgress, runPhase } from "./progress.ts";
 import { deriveRecipient } from "../../clients/secrets/age.ts";
 import type { SecretName, SecretStore } from "../../clients/secrets/store.ts";
-import { backsUpVolumes } from "../../cluster/backup/volumes/claims/copies.ts";
 import { poll } from "../../support/poll.ts";
 import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
 import { isInitialized } from "../../cluster/backup/volumes/repository.ts";
@@ -72,7 +71,7 @@ export async function assertBackupsReady(
 
 async function readSchedule(run: CastleRun): Promise<Protection | undefined> {
   const read = (api: KubernetesApi, signal = run.signal) => readProtection(run.store, api, signal);
-  if (run.castle.backup?.schedule !== undefined) return withClusterApi(run, read);
+  if (run.castle.backup.schedule !== undefined) return withClusterApi(run, read);
   // This checkout may be from before the schedule.
   return (await queryRunningCluster(run, read)) ?? readSavedProtection(run.store);
 }
@@ -82,7 +81,7 @@ async function assertScheduleCurrent(
   installed: Protection,
   ignoresKey: boolean,
 ): Promise<void> {
-  const access = run.castle.backup?.schedule === undefined ? undefined : await readStoredAccess(run.store);
+  const access = run.castle.backup.schedule === undefined ? undefined : await readStoredAccess(run.store);
   const planned = access && (await planProtection(run, access));
   const changes =
     planned === undefined
@@ -117,12 +116,12 @@ export async function updateSchedule(
   const { castle, store, report, signal } = run;
   await store.sync();
   const access = changes.access ?? (await readStoredAccess(store));
-  if (castle.backup?.schedule === undefined || access === undefined) return;
+  if (castle.backup.schedule === undefined || access === undefined) return;
   await runPhase(report, "backup-schedule", "Backup schedule", () =>
     withClusterApi(run, async (api) => {
       const installed = await withApiRetry(run, () => readProtection(store, api, signal));
       if (installed === undefined) return;
-      const volumesKey = backsUpVolumes(castle) ? await store.get("volumes-key") : undefined;
+      const volumesKey = await store.get("volumes-key");
       const inputs = { spec: context.text, recipient: installed.recipient, access, volumesKey, ...changes };
       await withApiRetry(run, () => installSchedule(run, api, inputs));
       await waitForRunningBackups(run, api);

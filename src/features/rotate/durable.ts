@@ -62,7 +62,7 @@ async function assertCopied(context: CastleContext): Promise<void> {
 function notDurableError(context: CastleContext): CastleError {
   const { castle, env } = context;
   const local = isCi(env) ? "this is a CI job" : `${resolvePaths(context).secrets} cannot be written`;
-  const to = castle.backup?.to;
+  const to = castle.backup.to;
   const problem = /^(?:s3|sftp):/.test(to ?? "")
     ? "cannot be written"
     : "is not a writable folder outside the checkout that has backups";

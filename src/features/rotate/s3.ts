@@ -27,7 +27,7 @@ function isSameKey(one: S3Access, other: S3Access): boolean {
 }
 
 async function readKeys({ castle, env }: CastleContext, store: SecretStore) {
-  const stored = castle.backup?.schedule === undefined ? undefined : await readStoredAccess(store);
+  const stored = castle.backup.schedule === undefined ? undefined : await readStoredAccess(store);
   if (stored === undefined || "privateKey" in stored) return undefined;
   const progress = await readProgress(store, NAME, progressShape);
   const { AWS_ACCESS_KEY_ID: accessKey = "", AWS_SECRET_ACCESS_KEY: secretKey = "" } = env;
@@ -77,7 +77,7 @@ export const s3Rotation: Rotation = {
     return {
       resumes: progress?.next !== undefined,
       steps: [
-        `check that the key …${next.accessKey.slice(-4)} can write to ${run.castle.backup?.to}`,
+        `check that the key …${next.accessKey.slice(-4)} can write to ${run.castle.backup.to}`,
         "give it to the scheduled backups",
       ],
       notes: ["Only you can revoke the old key, at the S3 server"],

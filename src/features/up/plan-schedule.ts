@@ -12,7 +12,7 @@ import { queryRunningCluster } from "../../cluster/infrastructure/cluster-access
 export async function planSchedule(run: CastleRun): Promise<ScheduleChange | undefined> {
   const { castle, store } = run;
   if (
-    castle.backup?.schedule === undefined &&
+    castle.backup.schedule === undefined &&
     (await readStoredAccess(store).catch(ignoreFailure)) === undefined
   )
     return undefined;

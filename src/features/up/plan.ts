@@ -139,7 +139,7 @@ export function planNewCastle(castle: Castle, disks: readonly { readonly node: s
     nodes: castle.nodes.map(planConfigure),
     podNetwork: describeNetworkPlan(castle),
     bootstrap: describeEntries(castle.bootstrap ?? []),
-    backupSchedule: castle.backup?.schedule === undefined ? undefined : "install",
+    backupSchedule: castle.backup.schedule === undefined ? undefined : "install",
     ...(castle.gitops === undefined ? {} : { platform: planNewPlatform(castle) }),
   };
 }

@@ -39,7 +39,7 @@ const FORMER_FOLDER = "the claim now has a volume of another class, and backups 
  * `hasFindings` is set if a volume needs repair; a claim without a backup only gets a warning.
  */
 export async function reportVolumes(context: CastleContext) {
-  const selection = context.castle.backup?.volumes;
+  const selection = context.castle.backup.volumes;
   const [{ overview, surveyed }, stored] = await Promise.all([
     inspectVolumes(context, async ({ api, signal }, read) => ({
       overview: read,

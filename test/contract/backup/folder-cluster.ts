@@ -88,7 +88,7 @@ export async function fill(name: string, files: number, bytes = 10_000) {
 export async function backUp(retention: { count?: number } = { count: 1 }) {
   const about = { authority: "", talos: "", kubernetes: "", etcd: { revision: "1", objects: 0 } };
   const recipient = await identityToRecipient(identity);
-  const cluster = { api, nodes: ["w1"], repository };
+  const cluster = { api, nodes: ["w1"], openRepository: async () => repository };
   return writeBackup(
     { ...repository, ...writer, retention, recipient, cluster, report, now: () => new Date(), signal },
     {

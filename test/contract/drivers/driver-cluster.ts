@@ -165,7 +165,7 @@ export class DriverCluster {
         cluster: {
           api: this.api,
           nodes: hasDataDisk ? [NODE] : [],
-          repository,
+          openRepository: async () => repository,
           selection: { include: ["*/*"] },
         },
         report: this.report,

@@ -54,12 +54,12 @@ export async function saveClaims(run: StoreRun, api: KubernetesApi, wiped?: Date
     (wiped !== undefined && (await run.store.get("volumes-key")) !== undefined);
   if ((definitions.length === 0 && !isNeeded) || (await lacksHolds(api, signal))) return;
   const selected = new Set(
-    (await surveyClaims(api, castle.backup?.volumes, signal)).flatMap((one) =>
+    (await surveyClaims(api, castle.backup.volumes, signal)).flatMap((one) =>
       one.choice === "included" && !isOnDataDisk(one) ? one.claim : [],
     ),
   );
   // The backups may have more claims than this checkout selects.
-  const complete = castle.backup?.volumes && wiped?.toISOString();
+  const complete = wiped?.toISOString();
   const needed = definitions.filter(
     (one) =>
       maySurvive(one) ||
@@ -94,7 +94,7 @@ function mayHaveCopy({ claim: { metadata, spec }, place }: SavedClaim): boolean 
  * for the complete list.
  */
 export async function markClaimsUnknown(run: StoreRun): Promise<void> {
-  if (run.castle.backup?.volumes !== undefined && (await run.store.get("volumes-key")) !== undefined)
+  if ((await run.store.get("volumes-key")) !== undefined)
     await writeSaved(run, { cluster: "unknown", ...(await readSaved(run)) });
 }
 
@@ -112,10 +112,11 @@ async function hasClaims(api: Api, signal: AbortSignal): Promise<boolean> {
 
 /** In a new etcd, creates the saved claims with holds. Has to run before anything else creates claims or pods. */
 export async function recreateClaims(run: RecoveryRun, api: KubernetesApi, isEmpty: boolean): Promise<void> {
-  const { castle, report, signal } = run;
+  const { report, signal } = run;
   const saved = await readSaved(run);
+  const hasBackups = await backsUpVolumes(run);
   // The backups may have claims although this checkout selects none.
-  const mayLackClaims = isEmpty || saved.cluster !== undefined || backsUpVolumes(castle);
+  const mayLackClaims = isEmpty || saved.cluster !== undefined || hasBackups;
   if (run.recovery === undefined || !mayLackClaims) return;
   const cluster = await readClusterUid(api, signal);
   if (saved.cluster === cluster) return;
@@ -129,9 +130,7 @@ export async function recreateClaims(run: RecoveryRun, api: KubernetesApi, isEmp
       const created = claims.map(protectFromPruning);
       await pauseRemediation(api, signal, { isNewCluster: true });
       // Without backups of volumes, a storage server is trusted to have its data.
-      const held = created.filter(
-        ({ place }) => place !== "external" || backup !== undefined || backsUpVolumes(castle),
-      );
+      const held = created.filter(({ place }) => place !== "external" || backup !== undefined || hasBackups);
       await placeRecoveries(
         api,
         held.map((one) => toRecovery(one, run.effects ?? [])),
@@ -153,13 +152,13 @@ async function listDueClaims(
   saved: Saved,
   cluster: string,
 ): Promise<readonly SavedClaim[]> {
-  const { castle, signal } = run;
+  const { signal } = run;
   const present = (await list(api, PersistentVolumeClaims, { signal })).map(formatId);
   if (saved.cluster === undefined && present.length > 0) return [];
   const backup = await run.recovery?.openCopies().catch(async (error: unknown) => {
     if (!isFailure(error)) throw error;
     const what = `start applications without knowing which claims have their data in a backup: ${error.message}`;
-    if (saved.wiped === undefined && castle.backup?.volumes !== undefined && saved.cluster !== undefined) {
+    if (saved.wiped === undefined && saved.cluster !== undefined) {
       // The next run has to ask again, although it finds etcd running.
       await writeSaved(run, saved);
       await requireAgreement(run, what, error.hint ?? "castle backup list");
@@ -187,11 +186,10 @@ export async function listAwaitedClaims(
 
 /** Set if the running etcd has not been given the saved claims yet, for example after an interrupted rebuild. */
 export async function findEtcdWithoutClaims(run: StoreRun, api: Api) {
-  const { castle, store, signal } = run;
+  const { store, signal } = run;
   const saved = await readSaved(run);
   const isUnsaved = saved.cluster === undefined;
-  if (isUnsaved && (!backsUpVolumes(castle) || (await store.get("volumes-key")) === undefined))
-    return undefined;
+  if (isUnsaved && (await store.get("volumes-key")) === undefined) return undefined;
   const cluster = await readClusterUid(api, signal);
   if (cluster === saved.cluster || (await hasClaims(api, signal))) return undefined;
   const present = (await list(api, PersistentVolumeClaims, { signal })).map(formatId);

@@ -8,7 +8,8 @@ import {
 } from "../../../../test/fixtures/claims.ts";
 import type { VolumeSelection } from "../../../spec/castle.ts";
 import type { VolumeObject } from "../../volumes/foreign.ts";
-import { ALL_CLAIMS, chooseVolume, isFileShare, matches, surveyClaims } from "./selection.ts";
+import { chooseVolume, isFileShare, matches, surveyClaims } from "./selection.ts";
+import { ALL_CLAIMS } from "../../../spec/defaults.ts";
 
 const ALL = { include: [ALL_CLAIMS] };
 const SHOP = { claim: "shop/data", storageClass: "local-path" };

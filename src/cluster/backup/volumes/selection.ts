@@ -14,8 +14,6 @@ import {
 } from "../../volumes/foreign.ts";
 import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
 
-/** Selects present and future claims, except for file shares. */
-export const ALL_CLAIMS = "*/*";
 const CLASS_PREFIX = "class:";
 
 /** Whether backups copy a volume. `unprotected`: they do not, and nobody has decided that. */

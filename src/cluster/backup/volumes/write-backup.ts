@@ -61,8 +61,8 @@ interface Cluster {
   /** The nodes with a data disk. */
   readonly nodes: readonly string[];
   readonly selection?: VolumeSelection | undefined;
-  /** Undefined if there are no data disks and no selection. */
-  readonly repository?: VolumeRepository | undefined;
+  /** Called only if there are data disks or claims to copy. */
+  readonly openRepository: () => Promise<VolumeRepository>;
   /** Also checks a part of the data that is stored already. */
   readonly rereads?: boolean;
 }
@@ -94,13 +94,13 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
   const described = { ...draft, manifest: { ...draft.manifest, claims: survey?.saved } };
   const surveyed = { foreign, ...(survey?.responds === false && { withoutApi: true }) };
   const usesPods = plan.files.length + plan.databases.length > 0;
-  if (cluster?.repository === undefined || (cluster.nodes.length === 0 && !usesPods)) {
+  if (cluster === undefined || (cluster.nodes.length === 0 && !usesPods)) {
     const volumes = { held: [], missing: plan.missing, disks: [], ...surveyed };
-    const mayHaveClaims = surveyed.withoutApi === true && cluster?.selection !== undefined;
-    const isListed = mayHaveClaims || foreign.length + plan.missing.length > 0;
+    const isListed = survey?.isUnknown === true || foreign.length + plan.missing.length > 0;
     return commit(target, described, name, isListed ? volumes : undefined);
   }
-  const { api, nodes, repository, selection } = cluster;
+  const { api, nodes, selection } = cluster;
+  const repository = await cluster.openRepository();
   const locked = await lockDisks(api, nodes, signal);
   const writer = { cluster: draft.manifest.cluster, hypervisor: target.hypervisor };
   const write = (pods?: TemporaryPods) => whileWriting({ repository, writer }, () => writeAll(pods));

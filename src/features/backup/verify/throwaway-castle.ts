@@ -20,6 +20,7 @@ import { macAddresses, nodeName, vmId } from "../../../spec/identity.ts";
 import { throwawayHypervisor } from "../../../cluster/infrastructure/throwaway-hypervisor.ts";
 import { findReleases } from "../../../parts/releases.ts";
 import { exists } from "../../../support/exists.ts";
+import { resolveBackup } from "../../../spec/resolve-platform.ts";
 
 interface ThrowawayOptions {
   /** Runs in its own lab. */
@@ -105,6 +106,7 @@ export function createThrowawaySpec(castle: Castle): Castle {
   const { cidr, prefix, gateway, dns, ntp, vlan, cni, kubeProxy, coreDns } = castle.network;
   return {
     name,
+    backup: resolveBackup("off"),
     network: {
       cidr,
       prefix,

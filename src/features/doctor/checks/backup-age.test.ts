@@ -9,7 +9,11 @@ const hoursAgo = (hours: number) => new Date(AT.getTime() - hours * 3_600_000);
 
 function examined(backups: BackupsExamination | undefined): Examination {
   const healthy = healthyExamination();
-  return { ...healthy, castle: { ...healthy.castle, backup: { maxAgeHours: 26 } }, backups };
+  return {
+    ...healthy,
+    castle: { ...healthy.castle, backup: { volumes: { include: ["*/*"] }, maxAgeHours: 26 } },
+    backups,
+  };
 }
 
 it.each<[string, BackupsExamination, string | undefined]>([

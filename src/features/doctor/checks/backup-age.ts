@@ -13,10 +13,7 @@ const formatDrill = (drill: Drill) => `${describeDrill(drill)} on ${drill.at.sli
 export const backupAge: Check = {
   id: "backup-age",
   title: "The latest backup is recent, and a backup has been verified",
-  explainSkip: ({ castle: { backup } }) => {
-    if (backup === undefined) return "castle.yaml has no backup section";
-    return backup.isSelectionOnly === true && "castle.yaml has no backup.to or backup.maxAgeHours";
-  },
+  explainSkip: ({ castle: { backup } }) => backup.to === undefined && "castle.yaml has no backup.to",
   describe: ({ backups }) =>
     (backups && "drill" in backups && backups.drill && formatDrill(backups.drill)) || undefined,
   explainLimit: ({ backups }) => {
@@ -31,7 +28,7 @@ export const backupAge: Check = {
     return limits.join("; ") || undefined;
   },
   judge: ({ castle, at, backups }) => {
-    if (castle.backup === undefined) return [];
+    if (castle.backup.to === undefined) return [];
     if (backups === undefined) return { unknown: "the backups were not checked" };
     if ("unreachable" in backups) return { unknown: backups.unreachable };
     const { place, newest, lacks = [], proved, drill } = backups;

@@ -4,7 +4,7 @@ import type { ScheduleStatus } from "../../../cluster/backup/volumes/schedule/st
 import { backupSchedule } from "./backup-schedule.ts";
 
 const hoursAgo = (hours: number) => new Date(AT.getTime() - hours * 3_600_000);
-const backup = { to: "s3://backups", schedule: "@daily", maxAgeHours: 26 };
+const backup = { to: "s3://backups", schedule: "@daily", volumes: { include: ["*/*"] }, maxAgeHours: 26 };
 const working = {
   section: JSON.stringify(backup),
   isSuspended: false,

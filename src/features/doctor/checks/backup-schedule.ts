@@ -11,9 +11,8 @@ const KUBECTL = `castle kubectl -- -n ${STORAGE_NAMESPACE}`;
 export const backupSchedule: Check = {
   id: "backup-schedule",
   title: "Scheduled backups succeed",
-  appliesTo: ({ castle }) => castle.backup?.schedule !== undefined,
+  appliesTo: ({ castle }) => castle.backup.schedule !== undefined,
   judge: ({ castle: { backup }, at, schedule: status }) => {
-    if (backup === undefined) return [];
     if (status === undefined) return warn("is not installed", "castle up");
     if ("unreachable" in status) return { unknown: status.unreachable };
     const { isSuspended, installed, succeeded, failure } = status;

@@ -62,7 +62,6 @@ function listLosses({ volumes = UNREAD }: Examination): readonly Finding[] {
 
 /** The selection that `init` and `adopt` write does not yet mean that the owner relies on backups. */
 function explainSkip({ castle: { backup }, backups }: Examination): string | false {
-  if (backup === undefined) return "castle.yaml has no backup section";
   const hasNone = backups !== undefined && "place" in backups && backups.newest === undefined;
-  return backup.isSelectionOnly === true && hasNone && "the cluster has no backup yet";
+  return backup.to === undefined && hasNone && "the cluster has no backup yet";
 }

@@ -95,7 +95,7 @@ async function queryNode(probes: Probes, node: CastleNode): Promise<NodeExaminat
 }
 
 async function examineSchedule(probes: Probes, api: KubernetesApi | undefined) {
-  if (probes.castle.backup?.schedule === undefined) return undefined;
+  if (probes.castle.backup.schedule === undefined) return undefined;
   return api === undefined ? NO_KUBECONFIG : answerInTime(probes, (until) => readScheduleStatus(api, until));
 }
 
@@ -106,7 +106,7 @@ export async function examineClaims(probes: Pick<Probes, "castle" | "kubeconfig"
   return withApi(kubeconfig, (api) =>
     answerInTime(probes, async (until) => {
       const [claims, holds] = await Promise.all([
-        surveyClaims(api, castle.backup?.volumes, until),
+        surveyClaims(api, castle.backup.volumes, until),
         listHolds(api, until),
       ]);
       return { claims, holds };

@@ -222,7 +222,7 @@ function describeUnmovable(
     castle.network.ntp,
     castle.gitops?.repository,
     castle.registry,
-    castle.backup?.to,
+    castle.backup.to,
   ]);
   return [
     ...formatList(

@@ -194,7 +194,7 @@ const withLabels = (metric: string, text: string, otherwise = "") =>
   `{{ with query "${metric}" }}{{ with first . }}${text}{{ end }}{{ else }}${otherwise}{{ end }}`;
 
 function buildBackupAlerts({ backup }: Castle): readonly AlertRule[] {
-  if (backup?.schedule === undefined) return [];
+  if (backup.schedule === undefined) return [];
   const since =
     "max(castle_backup_last_success_timestamp_seconds != 0 or castle_backup_installed_timestamp_seconds)";
   const description = "To find the cause, run: castle health";

@@ -2,6 +2,7 @@ import type { BackupVolumes, HeldVolume, SavedClaim } from "../../files/contents
 import { ignoreFailure, isFailure } from "../../../../support/errors/failure.ts";
 import type { Castle } from "../../../../spec/castle.ts";
 import { listStorageNodes } from "../../../../spec/workload-nodes.ts";
+import type { CastleRun } from "../../../infrastructure/castle-run.ts";
 import { findDatabase, isExcluded } from "../selection.ts";
 import { nameSaved } from "./definitions.ts";
 import type { Copy } from "./volume-content.ts";
@@ -59,11 +60,14 @@ export function listClaimsOf({ held, missing }: Pick<BackupVolumes, "held" | "mi
 export function isDeselected({ backup }: Pick<Castle, "backup">, saved: SavedClaim): boolean {
   return isExcluded(
     { claim: nameSaved(saved), storageClass: saved.claim.spec.storageClassName ?? "" },
-    backup?.volumes,
+    backup.volumes,
   );
 }
 
-/** Whether backups need the repository for volumes. */
-export function backsUpVolumes(castle: Castle): boolean {
-  return listStorageNodes(castle).length > 0 || (castle.backup?.volumes?.include?.length ?? 0) > 0;
+/** Whether the cluster has data disks, or has needed the repository for volumes before: its key is created on first use. */
+export async function backsUpVolumes({
+  castle,
+  store,
+}: Pick<CastleRun, "castle" | "store">): Promise<boolean> {
+  return listStorageNodes(castle).length > 0 || (await store.get("volumes-key")) !== undefined;
 }

@@ -17,7 +17,6 @@ import {
   listForeignVolumes,
   readClusterUid,
 } from "../../../volumes/foreign.ts";
-import type { VolumeRepository } from "../repository.ts";
 import { type Choice, chooseVolume, explainTemporary, surveyClaims } from "../selection.ts";
 import type { VolumeAccess } from "../stop-workloads.ts";
 import { detachDefinition, nameSaved, readDefinitions } from "./definitions.ts";
@@ -25,6 +24,8 @@ import { type ClaimPlan, planClaims } from "./snapshot-claims.ts";
 /** What a backup has to copy besides the folders on the data disks, and what it leaves out. */
 export interface BackupSurvey {
   readonly responds: boolean;
+  /** Neither the API nor the etcd snapshot has told which volumes there are. */
+  readonly isUnknown?: boolean;
   readonly foreign: BackupVolumes["foreign"];
   readonly plan: ClaimPlan;
   readonly saved?: Manifest["claims"];
@@ -34,19 +35,23 @@ export interface BackupSurvey {
 
 export const NO_CLAIMS: ClaimPlan = { files: [], databases: [], missing: [], names: [] };
 
-/** A cluster without quorum can be backed up, although its API does not respond. With a selection, more depends on it. */
-const TIMEOUTS_MS = { plain: 5_000, selecting: 30_000 };
+/** A cluster without quorum can be backed up, although its API does not respond. With volumes, more depends on it. */
+const TIMEOUTS_MS = { plain: 5_000, withVolumes: 25_000 };
 
 interface SurveyRun extends VolumeAccess {
   readonly selection?: VolumeSelection | undefined;
-  readonly repository?: VolumeRepository | undefined;
 }
 
 export async function surveyBackup(run: SurveyRun, snapshot: Buffer): Promise<BackupSurvey> {
   const { api, report, selection, signal } = run;
   try {
-    const timeout = TIMEOUTS_MS[selection === undefined ? "plain" : "selecting"];
-    return await surveyCluster(run, await listAllVolumes(api, abortAfter(signal, timeout)));
+    const volumes = await listAllVolumes(api, abortAfter(signal, TIMEOUTS_MS.plain)).catch(
+      async (error: unknown) => {
+        if (signal.aborted || (await listSnapshotVolumes(snapshot, signal))?.length === 0) throw error;
+        return listAllVolumes(api, abortAfter(signal, TIMEOUTS_MS.withVolumes));
+      },
+    );
+    return await surveyCluster(run, volumes);
   } catch (error) {
     if (!(error instanceof CastleError) || signal.aborted) throw error;
     const recorded = await listSnapshotVolumes(snapshot, signal);
@@ -65,6 +70,7 @@ export async function surveyBackup(run: SurveyRun, snapshot: Buffer): Promise<Ba
     const missing = selected.map(({ claim, storageClass }) => ({ claim, storageClass, node: "", reason }));
     return {
       responds: false,
+      isUnknown: recorded === undefined,
       foreign: choices.filter((one) => !selected.includes(one)).map(describeForeign),
       plan: { ...NO_CLAIMS, missing },
     };
@@ -72,7 +78,7 @@ export async function surveyBackup(run: SurveyRun, snapshot: Buffer): Promise<Ba
 }
 
 async function surveyCluster(
-  { api, repository, selection, signal }: SurveyRun,
+  { api, selection, signal }: SurveyRun,
   volumes: readonly ForeignVolume[],
 ): Promise<BackupSurvey> {
   const claims = await surveyClaims(api, selection, signal);
@@ -84,7 +90,7 @@ async function surveyCluster(
       reason: `the PersistentVolume ${name} ${NO_CLAIM}`,
     }));
   const foreign = [...claims.filter(({ choice }) => choice !== "included").map(describeForeign), ...released];
-  const plan = repository === undefined ? NO_CLAIMS : await planClaims(api, claims, signal);
+  const plan = await planClaims(api, claims, signal);
   // Earlier backups may have the claims that an outdated checkout does not select.
   const others = claims.filter((one) => !isOnDataDisk(one));
   const names = new Set([...plan.names, ...others.map(({ claim }) => claim)]);

@@ -2,7 +2,6 @@ import type { KubernetesObject } from "../../../../clients/kubernetes/object.ts"
 import type { Castle } from "../../../../spec/castle.ts";
 import { allow } from "../../../../manifests/platform/objects.ts";
 import { type Agent, UNPRIVILEGED } from "../../../volumes/agent-bundle.ts";
-import { backsUpVolumes } from "../claims/copies.ts";
 import { STORAGE_NAMESPACE } from "../../../../manifests/platform/storage/layout.ts";
 import { buildAccount } from "../../../volumes/storage-class.ts";
 import { MEMORY_STEP_MIB } from "./memory.ts";
@@ -70,7 +69,7 @@ export function buildSchedule(
     kind: "CronJob",
     metadata: { name: SCHEDULE_NAME, namespace: STORAGE_NAMESPACE, annotations },
     spec: {
-      schedule: castle.backup?.schedule,
+      schedule: castle.backup.schedule,
       timeZone: "Etc/UTC",
       suspend: false,
       concurrencyPolicy: "Forbid",
@@ -87,7 +86,7 @@ export function buildSchedule(
     },
   };
   const account = buildAccount(SCHEDULE_NAME, {
-    cluster: backsUpVolumes(castle) ? [...RULES, ...VOLUME_RULES] : RULES,
+    cluster: [...RULES, ...VOLUME_RULES],
     local: [
       allow("", ["pods"], ["list", "delete"]),
       allow("coordination.k8s.io", ["leases"], ["get", "create", "patch", "delete"]),

@@ -1,7 +1,8 @@
 import { expect, it } from "vitest";
 import { findScheduleChange, formatMetrics, readScheduleStatus, SECTION_ANNOTATION } from "./status.ts";
+import { resolveBackup } from "../../../../spec/resolve-platform.ts";
 
-const backup = { to: "s3://backups", schedule: "@daily", maxAgeHours: 26 };
+const backup = { to: "s3://backups", schedule: "@daily", volumes: { include: ["*/*"] }, maxAgeHours: 26 };
 const at = (seconds: number) => new Date(seconds * 1000).toISOString();
 
 const job = (name: string, type: string, seconds: number, uid = "current") => ({
@@ -81,6 +82,6 @@ it("compares the CronJob with the spec", async () => {
   expect(findScheduleChange({ backup }, status)).toBeUndefined();
   expect(findScheduleChange({ backup: { ...backup, keep: 3 } }, status)).toBe("update");
   expect(findScheduleChange({ backup })).toBe("install");
-  expect(findScheduleChange({}, status)).toBe("remove");
-  expect(findScheduleChange({})).toBeUndefined();
+  expect(findScheduleChange({ backup: resolveBackup() }, status)).toBe("remove");
+  expect(findScheduleChange({ backup: resolveBackup() })).toBeUndefined();
 });

@@ -103,7 +103,7 @@ export function findScheduleChange(
   { backup }: Pick<Castle, "backup">,
   status?: ScheduleStatus,
 ): ScheduleChange | undefined {
-  if (backup?.schedule === undefined) return status && "remove";
+  if (backup.schedule === undefined) return status && "remove";
   if (status === undefined) return "install";
   if (status.isSuspended) return "resume";
   return status.section === JSON.stringify(backup) ? undefined : "update";
