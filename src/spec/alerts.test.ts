@@ -44,7 +44,7 @@ it.each([
 });
 
 it.each([
-  ["exclude: [media/films]", "only the claims of the class castle"],
+  ["exclude: [media/films]", "no warning"],
   ['include: ["*/*"], exclude: ["*/*"]', "by their full names"],
   ['include: ["*/*"], exclude: ["media/*"]', "no warning"],
 ])("warns if backup.volumes selects less than it seems to: %s", (text, expected) => {

@@ -7,15 +7,15 @@ const placeExpected = "a folder, s3://BUCKET/PREFIX, or sftp://USER@HOST/PATH";
 export const SFTP_ADDRESS =
   /^sftp:\/\/(?<user>[\w.-]+)@(?<host>[\w.-]+|\[[\da-fA-F:]+\])(?::(?<port>[1-9]\d{0,4}))?(?<path>\/.*)?$/;
 
-const claims = z
-  .array(
-    text(
-      /^(?:\*|(?:class:|[a-z\d*-]{1,63}\/)[a-z\d*.-]{1,253})$/,
-      'NAMESPACE/CLAIM, a pattern such as "media/*", or class:NAME, in lowercase and without spaces',
-    ),
-    { error: 'a list, such as ["*/*"]' },
-  )
-  .max(1_000, { error: "at most 1000 entries" });
+const CLAIM = String.raw`\*|(?:class:|[a-z\d*-]{1,63}/)[a-z\d*.-]{1,253}`;
+const claimExpected =
+  'NAMESPACE/CLAIM, a pattern such as "media/*", or class:NAME, in lowercase and without spaces';
+
+function entries(pattern: string, expected: string) {
+  return z
+    .array(text(new RegExp(`^(?:${pattern})$`), expected), { error: 'a list, such as ["*/*"]' })
+    .max(1_000, { error: "at most 1000 entries" });
+}
 
 const settings = section({
   to: text(/^(?:s3:\/\/[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](?:\/\S*)?|(?!s3:)\S.*)$/, placeExpected).describe(
@@ -40,10 +40,12 @@ const settings = section({
     "Gives your own Prometheus the metrics and alerting rules of scheduled backups. Default: false.",
   ),
   volumes: section({
-    include: claims.describe(
+    include: entries(CLAIM, claimExpected).describe(
       'Claims to back up: `NAMESPACE/CLAIM`, a pattern, or `class:NAME`. `"*/*"` selects all but file shares. Default: `["*/*"]`.',
     ),
-    exclude: claims.describe("Claims to leave out on purpose, in the same forms. Default: none."),
+    exclude: entries(`${CLAIM}|/var/.+`, `${claimExpected}; or a folder below /var`).describe(
+      "Claims to leave out on purpose, in the same forms, and `hostPath` folders that need no backup, such as `/var/cache/app`. Default: none.",
+    ),
   })
     .partial()
     .describe("Which persistent volumes a backup contains."),
