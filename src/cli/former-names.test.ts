@@ -8,7 +8,7 @@ import * as infrastructure from "../cluster/context/infrastructure.ts";
 import * as target from "../features/publish/publish-target.ts";
 import * as machines from "../cluster/infrastructure/ledger/unlisted-machines.ts";
 import * as edit from "../cluster/node/spec-edit.ts";
-import * as take from "../features/backup/take-backup.ts";
+import * as take from "../cluster/change/take-backup.ts";
 import * as durable from "../features/rotate/durable.ts";
 import * as upgrade from "../features/upgrade/run-upgrade.ts";
 import * as verify from "../features/backup/verify/verify-backup.ts";

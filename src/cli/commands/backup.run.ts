@@ -10,7 +10,7 @@ import {
   verifyStoredBackup,
 } from "../../features/backup/backup.ts";
 import { listBackups } from "../../features/backup/list-backups.ts";
-import type { BackupOptions } from "../../features/backup/take-backup.ts";
+import type { BackupOptions } from "../../cluster/change/take-backup.ts";
 import { isVerified, type Verification } from "../../features/backup/verify/verify-backup.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";

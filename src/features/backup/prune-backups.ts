@@ -30,7 +30,7 @@ import { known } from "../../spec/known.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { freeRepository } from "./free-repository.ts";
-import { type BackupOptions, openTarget } from "./take-backup.ts";
+import { type BackupOptions, openTarget } from "../../cluster/change/take-backup.ts";
 
 export interface PruneOptions extends BackupOptions {
   /** NAMESPACE/CLAIM, or CLAIM if that is unique. */

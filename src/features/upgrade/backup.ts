@@ -15,7 +15,7 @@ import {
   type Verification,
   verifyBackup,
 } from "../backup/verify/verify-backup.ts";
-import { takeBackup } from "../backup/take-backup.ts";
+import { takeBackup } from "../../cluster/change/take-backup.ts";
 import type { BackupTools } from "./options.ts";
 import type { BackupSummary } from "./documents.ts";
 

@@ -1,17 +1,17 @@
-import { backupFileName } from "../../cluster/backup/files/file-name.ts";
-import { sendPing, warnOfPing } from "../../cluster/backup/files/ping.ts";
-import type { Retention } from "../../cluster/backup/files/retention.ts";
-import type { BackupStorage } from "../../cluster/backup/files/storage/storage.ts";
+import { backupFileName } from "../backup/files/file-name.ts";
+import { sendPing, warnOfPing } from "../backup/files/ping.ts";
+import type { Retention } from "../backup/files/retention.ts";
+import type { BackupStorage } from "../backup/files/storage/storage.ts";
 import type { SecretStore } from "../../clients/secrets/store.ts";
 import {
   assertAccepted,
   describeUsualPlace,
   locateUsualFolder,
-} from "../../cluster/context/backup-folder.ts";
-import { type BackupLocation, openBackupStorage } from "../../cluster/context/backups.ts";
-import type { CastleContext } from "../../cluster/context/context.ts";
-import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
-import { loadUserIdentity, openSecretStore, openStoreFile } from "../../cluster/context/secret-store.ts";
+} from "../context/backup-folder.ts";
+import { type BackupLocation, openBackupStorage } from "../context/backups.ts";
+import type { CastleContext } from "../context/context.ts";
+import { requireInfrastructure } from "../context/infrastructure.ts";
+import { loadUserIdentity, openSecretStore, openStoreFile } from "../context/secret-store.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import {
   assertBackupPossible,
@@ -19,15 +19,15 @@ import {
   type CreatedBackup,
   openSecrets,
   previewRetention,
-} from "../../cluster/backup/create-backup.ts";
-import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
+} from "../backup/create-backup.ts";
+import type { CastleRun } from "../infrastructure/castle-run.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { expandValues } from "../../spec/locked-files.ts";
 import { ignoreInGit } from "../../support/git-ignore.ts";
-import { checkSecrets } from "../../cluster/context/current-secrets.ts";
-import { recordRecipient, resolveRecipients } from "../../cluster/context/recipients.ts";
-import { formatRecoveryList, takeRecoveryList } from "../../cluster/context/recovery-list.ts";
-import { warnOfUntested } from "../../cluster/context/untested-warning.ts";
+import { checkSecrets } from "../context/current-secrets.ts";
+import { recordRecipient, resolveRecipients } from "../context/recipients.ts";
+import { formatRecoveryList, takeRecoveryList } from "../context/recovery-list.ts";
+import { warnOfUntested } from "../context/untested-warning.ts";
 
 /** Each overrides the section `backup` of castle.yaml. */
 export interface BackupOptions {
@@ -128,7 +128,7 @@ async function prepareSftp(
   storage: BackupStorage,
 ): Promise<void> {
   if (!("sftp" in storage.location)) return;
-  const { setUpSftp } = await import("../../cluster/context/sftp-login.ts");
+  const { setUpSftp } = await import("../context/sftp-login.ts");
   await setUpSftp(context, store, storage.location.sftp.address).catch(async (error: unknown) => {
     if (!isFailure(error) || error.details["isRefused"] !== true) throw error;
     await storage.list();
