@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { ALL_RECEIVERS, alertCastle, parseAlerts, SCHEDULE } from "../../test/fixtures/alert-spec.ts";
 import { PROXMOX_SPEC } from "../../test/fixtures/proxmox-spec.ts";
 import { Secret } from "../support/secret.ts";
-import { detectService } from "./alerts.ts";
+import { detectService, listJobReceivers } from "./alerts.ts";
 import { formatProblems } from "./problem-text.ts";
 import { assertUnlocked, expandValues, listLocked } from "./locked-files.ts";
 import { parseSpec } from "./parse.ts";
@@ -35,6 +35,9 @@ it.each([
   [`backup: { ping: { url: "https://a", token: ${TOKEN} } }`, "castle secrets set BACKUP_PING_TOKEN < FILE"],
   [`backup: { ping: { url: ${TOKEN}, token: "\${VALUE}" } }`, "backup.ping.url is not an HTTP or HTTPS URL"],
   [`monitoring: { heartbeat: { url: "https://a", token: ${TOKEN} } }`, "heartbeat.token is a credential"],
+  [receivers(`webhook: https://hook.lan/${TOKEN}`), "castle secrets set WEBHOOK_URL < FILE"],
+  [receivers(`webhook: "https://discord.com/api/webhooks/1/\${VALUE}"`), "have their own keys"],
+  [`monitoring: { webhook: secret, receivers: { webhook: "https://a/\${VALUE}" } }`, "are both set"],
   ["backup: { ping: secret }", "castle secrets set BACKUP_PING < FILE"],
 ])("refuses a setting without quoting it: %#", (text, expected) => {
   const parsed = parseAlerts(text, { VALUE: TOKEN });
@@ -90,8 +93,10 @@ it.each([
     `backup: { ${SCHEDULE} }\nmonitoring: { prometheus: true, heartbeat: "http://a/b" }`,
     ["backup-without-alerts"],
   ],
+  [`backup: { ${SCHEDULE} }\nmonitoring: { receivers: { ntfy: "http://a/b" } }`, []],
+  ['monitoring: { receivers: { ntfy: "http://a/b" } }', ["monitoring-without-prometheus"]],
   [
-    `backup: { ${SCHEDULE} }\nmonitoring: { receivers: { ntfy: "http://a/b" } }`,
+    `backup: { ${SCHEDULE} }\nmonitoring: { webhook: secret }`,
     ["monitoring-without-prometheus", "backup-without-alerts"],
   ],
   [`backup: { ${SCHEDULE} }\n${receivers('ntfy: "http://a/b"')}`, []],
@@ -110,6 +115,12 @@ it.each([
   const found = warnings(alertCastle(text)).filter(({ id }) => !usual.has(id));
   expect(found.map(({ id }) => id)).toEqual(expected);
   expect(JSON.stringify(found)).not.toContain(TOKEN);
+});
+
+it("leaves the receivers to Alertmanager where it runs, so that no message arrives twice", () => {
+  const sections = [receivers('ntfy: "http://a/b"'), 'monitoring: { receivers: { ntfy: "http://a/b" } }'];
+  const lists = sections.map((one) => listJobReceivers(alertCastle(`backup: { ${SCHEDULE} }\n${one}`)));
+  expect(lists).toMatchObject([[], [{ name: "ntfy" }]]);
 });
 
 it.each([

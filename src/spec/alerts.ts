@@ -2,7 +2,7 @@ import type { Castle } from "./castle.ts";
 import type { Draft } from "./draft.ts";
 import { formatPath } from "./problem.ts";
 import { isMonitored } from "./monitoring.ts";
-import type { WebhookService } from "./receivers.ts";
+import { type Endpoint, JOB_RECEIVERS, type JobReceiverName, type WebhookService } from "./receivers.ts";
 import { fillValues, hasPlaceholder } from "./values.ts";
 
 const MAX_LENGTH = 2_048;
@@ -12,6 +12,10 @@ const FORMS = {
   topic: {
     expected: "the URL of a topic, such as https://ntfy.sh/TOPIC",
     test: (text: string) => TOPIC.test(parseUrl(text)?.pathname ?? ""),
+  },
+  webhook: {
+    expected: "an HTTP or HTTPS URL; ntfy, Discord, and Slack have their own keys",
+    test: (text: string) => parseUrl(text) !== undefined && detectService(text) === undefined,
   },
   line: { expected: "a single line", test: (text: string) => /^.+$/.test(text) },
 };
@@ -29,6 +33,9 @@ const SETTINGS = [
   ["monitoring.receivers.ntfy.token", "line", "NTFY_TOKEN", true],
   ["monitoring.receivers.discord", "url", "DISCORD_URL", true],
   ["monitoring.receivers.slack", "url", "SLACK_URL", true],
+  ["monitoring.receivers.webhook", "webhook", "WEBHOOK_URL", true],
+  ["monitoring.receivers.webhook.url", "webhook", "WEBHOOK_URL", true],
+  ["monitoring.receivers.webhook.token", "line", "WEBHOOK_TOKEN", true],
   ["monitoring.receivers.telegram.botToken", "line", "TELEGRAM_TOKEN", true],
   ["monitoring.receivers.pushover.token", "line", "PUSHOVER_TOKEN", true],
   ["monitoring.receivers.pushover.userKey", "line", "PUSHOVER_USER", true],
@@ -40,12 +47,25 @@ function parseUrl(text: string): URL | undefined {
   return /^https?:\/\/[^\s{}#]+$/.test(text) ? (URL.parse(text) ?? undefined) : undefined;
 }
 
+/** What the URL of a receiver is expected to be, if this is none. */
+export function checkReceiverUrl(name: JobReceiverName, url: string): string | undefined {
+  const [, form = "url"] = SETTINGS.find(([key]) => key === `monitoring.receivers.${name}`) ?? [];
+  return url.length <= MAX_LENGTH && FORMS[form].test(url) ? undefined : FORMS[form].expected;
+}
+
 function adviseStoring(name: string): string {
   return `write "\${${name}}" there, and store the value: castle secrets set ${name} < FILE`;
 }
 
 /** Reads the values of the alert settings, and checks those that are available. No problem quotes a value. */
 export function checkAlertValues(draft: Draft): void {
+  if (draft.has(["monitoring", "webhook"]) && draft.has(["monitoring", "receivers", "webhook"])) {
+    draft.problem(["monitoring", "webhook"], {
+      message: "monitoring.webhook and monitoring.receivers.webhook are both set",
+      hint: "keep monitoring.receivers.webhook, which also works without Prometheus",
+      part: "key",
+    });
+  }
   for (const [key, form, name, isCredential] of SETTINGS) {
     const path = key.split(".");
     const written = draft.text(path);
@@ -78,20 +98,69 @@ export function detectService(address: string): WebhookService | undefined {
   return /^ntfy(?:\.|$)/.test(hostname) && TOPIC.test(pathname) ? "ntfy" : undefined;
 }
 
-/** The names of the receivers of castle's own Alertmanager, with "webhook" for `monitoring.webhook`. */
+export type AlertSections = Pick<Castle, "backup" | "gitops" | "monitoring">;
+
+/** The names of all receivers in castle.yaml, with "webhook" for `monitoring.webhook`. */
+function listWrittenReceivers({ monitoring }: AlertSections): readonly string[] {
+  return [
+    ...(monitoring?.webhook === undefined ? [] : ["webhook"]),
+    ...Object.entries(monitoring?.receivers ?? {}).flatMap(([name, one]) => (one === undefined ? [] : name)),
+  ];
+}
+
+/** The names of the receivers of castle's own Alertmanager. */
 export function listReceiverNames(castle: Castle): readonly string[] {
-  const { webhook, receivers } = (isMonitored(castle) && castle.monitoring) || {};
-  return Object.entries({ webhook, ...receivers }).flatMap(([name, one]) => (one === undefined ? [] : name));
+  return isMonitored(castle) ? listWrittenReceivers(castle) : [];
+}
+
+interface NamedEndpoint extends Endpoint {
+  readonly name: JobReceiverName;
+}
+
+/** The receivers that a scheduled backup notifies itself. Where castle's Alertmanager runs, only that notifies. */
+export function listJobReceivers(castle: AlertSections): readonly NamedEndpoint[] {
+  if (castle.backup.schedule === undefined || isMonitored(castle)) return [];
+  return JOB_RECEIVERS.flatMap((name) => {
+    const receiver = castle.monitoring?.receivers?.[name];
+    if (receiver === undefined) return [];
+    return { name, ...("url" in receiver ? receiver : { url: receiver }) };
+  });
+}
+
+export interface IdleReceiver {
+  readonly name: string;
+  /** The key in castle.yaml. */
+  readonly key: string;
+  readonly hint: string;
+}
+
+/** The receivers, and the heartbeat, to which nothing in the cluster would send anything. */
+export function listIdleReceivers(castle: Castle): readonly IdleReceiver[] {
+  const { monitoring } = castle;
+  if (monitoring === undefined || isMonitored(castle)) return [];
+  const prometheus = "set monitoring.prometheus: true, which needs gitops";
+  const notified = new Set<string>(listJobReceivers(castle).map(({ name }) => name));
+  const receivers = listWrittenReceivers(castle).flatMap((name): IdleReceiver | [] => {
+    if (notified.has(name)) return [];
+    if (name === "webhook" && monitoring.webhook !== undefined)
+      return { name, key: "monitoring.webhook", hint: `use monitoring.receivers.webhook, or ${prometheus}` };
+    const other = JOB_RECEIVERS.some((one) => one === name)
+      ? "set backup.schedule"
+      : "use ntfy, discord, slack, or webhook";
+    return { name, key: `monitoring.receivers.${name}`, hint: `${other}, or ${prometheus}` };
+  });
+  const heartbeat = { name: "heartbeat", key: "monitoring.heartbeat", hint: prometheus };
+  return monitoring.heartbeat === undefined ? receivers : [...receivers, heartbeat];
 }
 
 export function findUnwatchedSchedule(castle: Castle) {
   const { schedule, ping, metrics } = castle.backup;
   if (schedule === undefined || ping !== undefined || metrics === true) return undefined;
-  if (listReceiverNames(castle).length > 0) return undefined;
+  if (listReceiverNames(castle).length > 0 || listJobReceivers(castle).length > 0) return undefined;
   return {
     id: "backup-without-alerts",
     message: "nobody is notified if scheduled backups fail or stop",
-    hint: `set backup.ping to the URL of an outside monitor, or ${isMonitored(castle) ? "add monitoring.receivers" : "backup.metrics: true for your own Prometheus"}; see docs/tasks/alerts.md`,
+    hint: "add monitoring.receivers, or set backup.ping to the URL of an outside monitor; see docs/tasks/alerts.md",
   };
 }
 

@@ -100,11 +100,12 @@ function resolveEndpoint(written: NonNullable<Monitoring["receivers"]>["ntfy"]):
 }
 
 function resolveReceivers(receivers: NonNullable<Monitoring["receivers"]>): Receivers {
-  const { ntfy, discord, slack, telegram, pushover, email, pagerduty } = receivers;
+  const { ntfy, discord, slack, webhook, telegram, pushover, email, pagerduty } = receivers;
   return {
     ntfy: resolveEndpoint(ntfy),
     discord: hide(discord),
     slack: hide(slack),
+    webhook: resolveEndpoint(webhook),
     telegram: telegram && { ...telegram, botToken: new Secret(telegram.botToken) },
     pushover: pushover && { token: new Secret(pushover.token), userKey: new Secret(pushover.userKey) },
     email: email && { ...email, password: hide(email.password) },

@@ -34,6 +34,18 @@ export const receiversSection = section({
     .describe("The URL of an ntfy topic, or the URL with an access token."),
   discord: secretText("DISCORD_URL").describe("The URL of a Discord webhook."),
   slack: secretText("SLACK_URL").describe("The URL of a Slack incoming webhook."),
+  webhook: z
+    .union(
+      [
+        secretText("WEBHOOK_URL"),
+        section({
+          url: secretText("WEBHOOK_URL").describe("The webhook's URL."),
+          token: secretText("WEBHOOK_TOKEN").describe("A bearer token. Default: none.").optional(),
+        }),
+      ],
+      { error: "a URL, or a section with the keys url and token" },
+    )
+    .describe("A URL that receives Alertmanager's JSON, or the URL with a bearer token."),
   telegram: section({
     botToken: secretText("TELEGRAM_TOKEN").describe("The bot's token."),
     chatId: z

@@ -157,7 +157,7 @@ const monitoringSection = section({
       "The webhook that receives alerts, or secret to read it once from CASTLE_MONITORING_WEBHOOK and save it in the secret store. It is never written to Git.",
     ),
   receivers: receiversSection.describe(
-    "The services that receive alerts. Write their credentials as placeholders. Default: none.",
+    "The services that receive alerts. Without Prometheus, scheduled backups notify ntfy, discord, slack, and webhook themselves. Write their credentials as placeholders. Default: none.",
   ),
   heartbeat: monitorSetting("HEARTBEAT_URL", "HEARTBEAT_TOKEN").describe(
     "The URL of an outside monitor, which is called every minute while Prometheus and Alertmanager work. Default: none.",
@@ -270,7 +270,9 @@ export const specSchema = sectionRequiring(["castle", "hypervisor"], {
     "What backups contain, and where they are kept. With `off`, castle health does not report data without a recent backup.",
   ),
   upgrade: upgradeSection.describe("Your own checks for castle upgrade."),
-  monitoring: monitoringSection.describe("Metrics and alerts; needs `gitops`. Default: none."),
+  monitoring: monitoringSection.describe(
+    "Metrics and alerts. All keys but `receivers` need `gitops`. Default: none.",
+  ),
   sites: z
     .array(siteSection, { error: "a list of sites" })
     .describe(

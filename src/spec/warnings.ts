@@ -1,4 +1,4 @@
-import { findIdleMetrics, findUnwatchedSchedule, findWrittenTokens } from "./alerts.ts";
+import { findIdleMetrics, findUnwatchedSchedule, findWrittenTokens, listIdleReceivers } from "./alerts.ts";
 import { hasPublicAuthority, isPrivateName } from "./authority.ts";
 import { findBootstrapWarnings } from "./bootstrap-warnings.ts";
 import { apiEndpoint, controlPlanes } from "./control-planes.ts";
@@ -162,7 +162,7 @@ function nothingInstalls({ gitops, ingress, monitoring, sites }: Castle): SpecWa
   if (gitops !== undefined) return undefined;
   const sections = [
     ...(ingress === undefined ? [] : ["ingress"]),
-    // Not for metricsServer, which `castle init` writes before there is a repository.
+    // Not for metricsServer, which earlier versions of `castle init` wrote without a repository.
     ...(monitoring?.prometheus === true || monitoring?.grafana === true ? ["monitoring"] : []),
     ...(sites === undefined || sites.length === 0 ? [] : ["sites"]),
   ];
@@ -190,16 +190,16 @@ function ingressWithoutPool({ ingress, loadBalancer }: Castle): SpecWarning | un
   };
 }
 
-function monitoringAlone({ monitoring }: Castle): SpecWarning | undefined {
+function monitoringAlone(castle: Castle): SpecWarning | undefined {
+  const { monitoring } = castle;
   if (monitoring === undefined || monitoring.prometheus) return undefined;
-  const idle = (["grafana", "webhook", "receivers", "heartbeat"] as const).filter(
-    (key) => monitoring[key] !== undefined && monitoring[key] !== false,
-  );
-  if (idle.length === 0) return undefined;
+  const grafana = { key: "monitoring.grafana", hint: "set monitoring.prometheus: true" };
+  const idle = [...(monitoring.grafana ? [grafana] : []), ...listIdleReceivers(castle)];
+  if (idle[0] === undefined) return undefined;
   return {
     id: "monitoring-without-prometheus",
-    message: `monitoring.${idle.join(" and monitoring.")}: no effect without Prometheus`,
-    hint: "set monitoring.prometheus: true",
+    message: `${idle.map(({ key }) => key).join(" and ")}: no effect without Prometheus`,
+    hint: idle[0].hint,
   };
 }
 

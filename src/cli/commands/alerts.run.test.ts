@@ -37,6 +37,15 @@ monitoring: { prometheus: true, webhook: secret, heartbeat: "http://127.0.0.1:1/
   });
 });
 
+it.each([
+  ["", 'receivers: { ntfy: "http://127.0.0.1:1/a" }', /ntfy +failed[^]*set backup.schedule/],
+  [SCHEDULE, "webhook: secret", /webhook +failed[^]*use monitoring.receivers.webhook/],
+  [SCHEDULE, 'receivers: { email: { to: a@b, from: a@b, smarthost: "b:25" } }', /email +failed[^]*use ntfy/],
+])("fails for a receiver that would get nothing: %s %s", async (backup, monitoring, expected) => {
+  const { exit, stdout } = await run(`backup: { ${backup} }\nmonitoring: { ${monitoring} }`, "test");
+  expect([exit, stdout]).toEqual([3, expect.stringMatching(expected)]);
+});
+
 it("tests the ping from this machine if there is no schedule", async () => {
   const { url, server, requests } = await serveOnLoopback((_request, response) => response.end());
   const sections = `backup: { ping: "${url}/hunter2" }`;

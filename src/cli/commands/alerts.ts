@@ -13,7 +13,7 @@ export type TestFlags = FlagValues<typeof testFlags>;
 const testCommand = defineCommand({
   brief: "Send a test notification, and report who accepted it",
   fullDescription:
-    "Sends an alert through Alertmanager, and waits for the response of each receiver. It also checks Prometheus, waits for the next heartbeat, and tests backup.ping without reporting a backup. With backup.metrics, it tests your own Prometheus and Alertmanager.\n\nExit codes: 0 all passed, 2 nothing is configured, 3 a test failed or its result is unknown.",
+    "Sends a notification from the cluster, as a failed backup would, and waits for the response of each receiver. A receiver that would get nothing fails the test. It also checks Prometheus, waits for the next heartbeat, and tests backup.ping without reporting a backup. With backup.metrics, it tests your own Prometheus and Alertmanager.\n\nExit codes: 0 all passed, 2 nothing is configured, 3 a test failed or its result is unknown.",
   flags: testFlags,
   loader: async () => (await import("./alerts.run.ts")).runTests,
 });

@@ -12,6 +12,8 @@ import { CronJobs } from "../../clients/kubernetes/model/workload.ts";
 import type { KubernetesObject } from "../../clients/kubernetes/object.ts";
 import { changeIfExists } from "../../clients/kubernetes/read-resource.ts";
 import { Resources } from "../../clients/kubernetes/resources.ts";
+import { listJobReceivers, listReceiverNames } from "../../spec/alerts.ts";
+import type { Castle } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { expandValues } from "../../spec/locked-files.ts";
 import { isMonitored } from "../../spec/monitoring.ts";
@@ -115,15 +117,33 @@ export async function planProtection(
   access: ScheduleAccess,
 ): Promise<Omit<Protection, "recipient">> {
   const { to: place = "", keep: count, keepDays: days } = castle.backup;
-  const alerts = (["ping", "metrics"] as const).flatMap((key) => (castle.backup[key] ? `backup.${key}` : []));
+  const alerts = [
+    ...(["ping", "metrics"] as const).flatMap((key) => (castle.backup[key] ? `backup.${key}` : [])),
+    ...listJobReceivers(castle).map(({ name }) => toReceiverKey(name)),
+  ];
   const reached = { ...access, endpoint: await reachFromPods(infrastructure, access.endpoint) };
   return {
     place,
     selection: castle.backup.volumes,
     ...(alerts.length > 0 && { alerts }),
+    ...(isMonitored(castle) && { alertmanagerKeys: listReceiverNames(castle).map(toReceiverKey) }),
     ...("privateKey" in reached ? { sftp: reached } : { s3: settingsShape.shape.s3.parse(reached) }),
     retention: { ...(count === undefined ? {} : { count }), ...(days === undefined ? {} : { days }) },
   };
+}
+
+function toReceiverKey(name: string): string {
+  return `monitoring.receivers.${name}`;
+}
+
+/** The receivers that the Job notifies, with their values. @throws CastleError secrets/no-value, secrets/unreadable */
+export function planReceivers(castle: Castle): ScheduleSettings["receivers"] {
+  const receivers = listJobReceivers(castle).map(({ name, url, token }) => ({
+    name,
+    url: expandValues(castle, url).reveal(),
+    token: token && expandValues(castle, token).reveal(),
+  }));
+  return receivers.length > 0 ? receivers : undefined;
 }
 
 async function buildSettings(
@@ -145,6 +165,7 @@ async function buildSettings(
     volumesKey: volumesKey?.reveal(),
     ping: castle.backup.ping && expandValues(castle, castle.backup.ping).reveal(),
     pingToken: castle.backup.pingToken && expandValues(castle, castle.backup.pingToken).reveal(),
+    receivers: planReceivers(castle),
     controlPlanes: controlPlanes(castle).map(({ name, address }) => ({ name, address })),
     storageNodes,
     machineIds: nodes.map(({ status }) => status.nodeInfo.machineID),

@@ -26,3 +26,8 @@ it.each([
 ])("a change of the alerts from %j to %j requires confirmation of %j", (from, to, expected) => {
   expect(describeWeakening({ ...before, alerts: from }, { ...before, alerts: to })).toEqual(expected);
 });
+
+it("needs no confirmation when Alertmanager takes over a receiver from the Job", () => {
+  const keys = ["monitoring.receivers.ntfy"];
+  expect(describeWeakening({ ...before, alerts: keys }, { ...before, alertmanagerKeys: keys })).toEqual([]);
+});

@@ -24,6 +24,7 @@ const protectionShape = settingsShape.pick({
   retention: true,
   selection: true,
   alerts: true,
+  alertmanagerKeys: true,
   recipient: true,
   formerRecipients: true,
 });
@@ -111,7 +112,8 @@ export function describeWeakening(
     ...(before.selection?.include ?? []).filter((entry) => !include.includes(entry)),
     ...exclude.filter((entry) => before.selection?.exclude?.includes(entry) !== true),
   ];
-  const stopped = (before.alerts ?? []).filter((key) => after.alerts?.includes(key) !== true);
+  const notified = new Set([...(after.alerts ?? []), ...(after.alertmanagerKeys ?? [])]);
+  const stopped = (before.alerts ?? []).filter((key) => !notified.has(key));
   return [
     stopped.length > 0 && `stop the alerts of ${stopped.join(" and ")}`,
     dropped.length > 0 && `no longer select ${dropped.join(", ")} for scheduled backups`,

@@ -13,12 +13,13 @@ import { readAlertCredentials } from "../../cluster/platform/cluster-secrets.ts"
 import { WEBHOOK_SECRET, webhookSecret } from "../../manifests/platform/monitoring/alertmanager.ts";
 import { namespace } from "../../manifests/platform/monitoring/names.ts";
 import type { SecretStore } from "../../clients/secrets/store.ts";
-import { listReceiverNames } from "../../spec/alerts.ts";
+import { listIdleReceivers, listJobReceivers, listReceiverNames } from "../../spec/alerts.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { expandValues } from "../../spec/locked-files.ts";
 import { isMonitored } from "../../spec/monitoring.ts";
 import { tryPoll } from "../../support/poll.ts";
 import { listServers, type Server } from "./servers.ts";
+import { testJobReceivers } from "./test-job-receivers.ts";
 import { describePing, testScheduledPing } from "./test-ping.ts";
 import { checkPrometheus, describePrometheus } from "./test-prometheus.ts";
 import { describeMismatch, type TestRun, testReceivers } from "./test-receivers.ts";
@@ -34,21 +35,31 @@ function listChannels(castle: Castle) {
   const own = backup.metrics === true && backup.schedule !== undefined;
   const ping = backup.ping && expandValues(castle, backup.ping);
   const managed = receivers.length > 0 || heartbeat;
-  if (managed || own || ping !== undefined) return { receivers, heartbeat, managed, own, ping };
+  const direct = listJobReceivers(castle).map(({ name }) => name);
+  const idle = listIdleReceivers(castle).map(
+    ({ name, hint }): TestResult => ({
+      name,
+      state: "failed",
+      message: "nothing in the cluster sends to it",
+      hint,
+    }),
+  );
+  if (managed || own || ping !== undefined || direct.length > 0 || idle.length > 0)
+    return { receivers, heartbeat, managed, own, ping, direct, idle };
   throw new CastleError("platform/no-receiver", {
     message: "castle.yaml has no ping, metrics, receiver, or heartbeat, so there is nothing to test",
-    hint: "git pull, if this checkout is old; otherwise set backup.ping; or backup.metrics for your own Prometheus; or monitoring.receivers, with gitops and monitoring.prometheus. See docs/tasks/alerts.md",
+    hint: "git pull, if this checkout is old; otherwise set monitoring.receivers, backup.ping, or backup.metrics for your own Prometheus. See docs/tasks/alerts.md",
   });
 }
 
 /** What `testAlerts` would do. It needs no cluster. @throws CastleError platform/no-receiver, secrets/… */
 export function planTests(castle: Castle): readonly TestResult[] {
-  const { receivers, heartbeat, managed, own, ping } = listChannels(castle);
+  const { receivers, heartbeat, managed, own, ping, direct, idle } = listChannels(castle);
   const check = "check that it is ready to send alerts";
   const logs = ping !== undefined && isHealthchecks(new URL(ping.reveal()));
   const steps = [
     ["prometheus", managed && check],
-    ...receivers.map((name) => [name, "send a test notification"] as const),
+    ...[...receivers, ...direct].map((name) => [name, "send a test notification"] as const),
     ["heartbeat", heartbeat && "wait for the next heartbeat"],
     ["your prometheus", own && check],
     ["alertmanager", own && "send a test notification to the receivers of backup alerts"],
@@ -57,9 +68,10 @@ export function planTests(castle: Castle): readonly TestResult[] {
       ping !== undefined && (logs ? "send a log entry" : "connect to the server without calling the URL"),
     ],
   ] as const;
-  return steps.flatMap(([name, step]) =>
+  const planned = steps.flatMap(([name, step]): TestResult | [] =>
     step === false ? [] : { name, state: "planned", message: `would ${step}` },
   );
+  return [...planned, ...idle];
 }
 
 /**
@@ -69,7 +81,7 @@ export function planTests(castle: Castle): readonly TestResult[] {
  */
 export async function testAlerts(context: CastleContext, timeout: number): Promise<readonly TestResult[]> {
   const { castle, signal } = context;
-  const { managed, own, ping } = listChannels(castle);
+  const { managed, own, ping, direct, idle } = listChannels(castle);
   const run = { ...context, timeout };
   const store = openSecretStore(context);
   const inCluster = (work: (api: KubernetesApi) => Promise<readonly TestResult[]>) => () =>
@@ -81,12 +93,14 @@ export async function testAlerts(context: CastleContext, timeout: number): Promi
       : inCluster(async (api) => [await testScheduledPing(run, api, ping)]));
   const testManagedStack = inCluster((api) => testManaged(run, api, store));
   const testOwnStack = inCluster((api) => testStack(run, api, true));
+  const testDirect = inCluster((api) => testJobReceivers(run, api));
   const results = await Promise.all([
+    direct.length > 0 ? runTest(run, "receivers", "Receivers", testDirect) : [],
     managed ? runTest(run, "receivers", "Receivers", testManagedStack) : [],
     own ? runTest(run, "alertmanager", "Your Prometheus and Alertmanager", testOwnStack) : [],
     testPing ? runTest(run, "ping", "Backup ping", testPing) : [],
   ]);
-  return results.flat();
+  return [...results.flat(), ...idle];
 }
 
 /** A part of the cluster that does not respond leaves the other results valid. */

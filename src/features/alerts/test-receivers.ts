@@ -107,7 +107,7 @@ async function watchOwn(watch: Baseline, alertname: string): Promise<readonly Te
 async function watchManaged({ castle }: TestRun, watch: Baseline, alertname: string) {
   const { due, isMuted } = await readRoute(watch, alertname);
   const test = async (name: string): Promise<TestResult> => {
-    const isWebhook = name === "webhook";
+    const isWebhook = name === "webhook" && castle.monitoring?.webhook !== undefined;
     const target = due.find(({ receiver }) => receiver === (isWebhook ? DEFAULT_RECEIVER : name));
     if (target === undefined) return describeMismatch(name);
     if (isMuted) return describeMuted(name, watch);

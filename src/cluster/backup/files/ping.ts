@@ -49,8 +49,19 @@ export async function sendPing(
   token?: Secret,
 ): Promise<PingResult> {
   const withheld = backup && withholdPing(backup);
-  if (withheld !== undefined) return withheld;
-  let result = await request(url.reveal(), signal, { token });
+  return withheld ?? callUrl(url, signal, { token });
+}
+
+/** A request with a body or a token is a POST. */
+export interface Payload {
+  readonly body?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly token?: Secret | undefined;
+}
+
+/** Tries up to three times, unless the server refuses the request. Never throws. */
+export async function callUrl(url: Secret, signal: AbortSignal, payload: Payload): Promise<PingResult> {
+  let result = await request(url.reveal(), signal, payload);
   for (const pause of RETRY_DELAYS_MS) {
     if (
       result.state !== "failed" ||
@@ -59,7 +70,7 @@ export async function sendPing(
     )
       break;
     await delay(pause, undefined, { signal }).catch(() => undefined);
-    result = await request(url.reveal(), signal, { token });
+    result = await request(url.reveal(), signal, payload);
   }
   return result;
 }
@@ -103,7 +114,7 @@ function limit(signal: AbortSignal): AbortSignal {
 async function request(
   address: string,
   signal: AbortSignal,
-  { body, token }: { readonly body?: string; readonly token?: Secret | undefined },
+  { body, headers, token }: Payload,
 ): Promise<PingResult> {
   try {
     const url = new URL(address);
@@ -112,8 +123,12 @@ async function request(
     [url.username, url.password] = ["", ""];
     const response = await fetch(url, {
       ...(body !== undefined && { method: "POST", body }),
-      headers: login === ":" ? {} : { authorization: `Basic ${Buffer.from(login).toString("base64")}` },
-      ...(token && { method: "POST", headers: { authorization: `Bearer ${token.reveal()}` } }),
+      ...(token && { method: "POST" }),
+      headers: {
+        ...headers,
+        ...(login !== ":" && { authorization: `Basic ${Buffer.from(login).toString("base64")}` }),
+        ...(token && { authorization: `Bearer ${token.reveal()}` }),
+      },
       // A proxy that redirects to its login page has not passed the ping on.
       redirect: "manual",
       signal: limit(signal),

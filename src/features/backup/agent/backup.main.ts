@@ -11,18 +11,27 @@ import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { StepEvent } from "../../../support/journal/step.ts";
 import { readSettings, takeScheduledBackup } from "../../../cluster/backup/scheduled-backup.ts";
 import { Secret } from "../../../support/secret.ts";
-import { SETTINGS_FOLDER, TEST_PING } from "../../../cluster/backup/volumes/schedule/settings.ts";
+import {
+  SETTINGS_FOLDER,
+  TEST_PING,
+  TEST_RECEIVERS,
+} from "../../../cluster/backup/volumes/schedule/settings.ts";
+import { notify } from "../../../cluster/backup/volumes/schedule/notification.ts";
+import { Notifier } from "../../../cluster/backup/volumes/schedule/notifier.ts";
+import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { describeIncomplete, type WrittenBackup } from "../../../cluster/backup/volumes/write-backup.ts";
 import { openClusterApi } from "./cluster-api.ts";
 
 const TERMINATION_LOG = "/dev/termination-log";
+
+const now = () => new Date();
 
 function report(event: StepEvent): void {
   if (event.type === "finished") process.stdout.write(`${event.id}: ${event.detail ?? "done"}\n`);
   if (event.type === "warning") process.stdout.write(`warning: ${event.message}\n`);
 }
 
-async function fail(message: string, hint?: string): Promise<void> {
+async function recordFailure(message: string, hint?: string): Promise<void> {
   process.exitCode = 1;
   process.stdout.write(`${message}\n${hint === undefined ? "" : `  ${hint}\n`}`);
   // The kubelet keeps only the end of a longer message.
@@ -36,14 +45,24 @@ function record(result: PingResult): Promise<void> {
 
 /** @returns undefined if the backup has failed, or lacks a selected volume */
 async function backUp(signal: AbortSignal): Promise<WrittenBackup | undefined> {
-  const api = await openClusterApi();
+  let api: KubernetesApi | undefined;
+  let notifier: Notifier | undefined;
+  const fail = (message: string, hint?: string) =>
+    Promise.all([recordFailure(message, hint), notifier?.reportFailure(api, message)]);
+  // Not after the cleanup, which may outlast the pod's grace period.
+  const reportStop = () => void notifier?.reportFailure(api, "its pod was stopped");
+  signal.addEventListener("abort", reportStop);
   try {
+    const job = process.env["JOB_NAME"] ?? "";
+    notifier = new Notifier({ settings: await readSettings(SETTINGS_FOLDER), job, report, now });
+    api = await openClusterApi();
+    await notifier.reportKilledAttempt(api);
     const backup = await takeScheduledBackup({
       api,
       folder: SETTINGS_FOLDER,
       node: process.env["NODE_NAME"] ?? "",
       report,
-      now: () => new Date(),
+      now,
       signal,
     });
     const { name, volumes } = backup;
@@ -54,14 +73,20 @@ async function backUp(signal: AbortSignal): Promise<WrittenBackup | undefined> {
     const withheld = withholdPing(backup);
     // The metrics report it, so it is recorded without `backup.ping` too.
     if (withheld !== undefined) await record(withheld);
-    if (volumes === undefined || volumes.missing.length === 0) return backup;
-    await fail(describeIncomplete(name, volumes));
+    if (volumes === undefined || volumes.missing.length === 0) {
+      await notifier.reportGaps(withheld);
+      return backup;
+    }
+    // A claim may have lost its data while another one could not be read.
+    const loss = withheld?.state === "withheld" ? withheld.loss : undefined;
+    await fail(`${describeIncomplete(name, volumes)}${loss === undefined ? "" : `; ${loss}`}`);
   } catch (error) {
     await (error instanceof CastleError
       ? fail(`${error.message} (${error.code})`, error.hint)
       : fail(String(error)));
   } finally {
-    api.close();
+    signal.removeEventListener("abort", reportStop);
+    api?.close();
   }
   return undefined;
 }
@@ -75,10 +100,22 @@ async function ping(call: (url: Secret, token?: Secret) => Promise<PingResult>):
   await record(result);
 }
 
+async function testReceivers(): Promise<void> {
+  const settings = await readSettings(SETTINGS_FOLDER);
+  const deliveries = await notify(settings, {
+    alert: "Test",
+    summary: `This is a test of the alerts of cluster ${settings.manifest.castle}`,
+    description: "castle alerts test has sent it. No action is needed.",
+  });
+  await writeFile(TERMINATION_LOG, JSON.stringify(deliveries));
+}
+
 const stop = new AbortController();
 process.once("SIGTERM", () => stop.abort());
 if (process.argv.includes(TEST_PING)) {
   await ping((url) => probePing(url, stop.signal));
+} else if (process.argv.includes(TEST_RECEIVERS)) {
+  await testReceivers();
 } else {
   const backup = await backUp(stop.signal);
   if (backup !== undefined) {

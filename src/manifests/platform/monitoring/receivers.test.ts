@@ -57,3 +57,15 @@ it("formats the messages for an ntfy webhook, unless its URL has a template", ()
   for (const url of ["https://ntfy.sh/a?template=alertmanager", "https://alerts.lan/a"])
     expect(read(url)).toBe(url);
 });
+
+it("posts to receivers.webhook with its URL and token from the Secret", () => {
+  const castle = alertCastle(
+    `monitoring: { prometheus: true, receivers: { webhook: { url: "\${URL}", token: "\${TOKEN}" } } }`,
+    { URL: "https://a/b", TOKEN: "hunter2" },
+  );
+  expect(buildReceivers(castle).routes).toMatchObject([{ receiver: "webhook" }]);
+  expect(buildCredentials(castle, undefined)).toEqual({ webhook: "https://a/b", "webhook-token": "hunter2" });
+  expect(listAlertKeys(JSON.stringify(alertmanager(castle, "image")[0]))).toEqual([
+    "monitoring.receivers.webhook",
+  ]);
+});

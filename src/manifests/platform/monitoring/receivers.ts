@@ -1,7 +1,7 @@
 import { detectService } from "../../../spec/alerts.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { expandValues } from "../../../spec/locked-files.ts";
-import type { Receivers, WebhookService } from "../../../spec/receivers.ts";
+import { hasNtfyTemplate, type Receivers, type WebhookService } from "../../../spec/receivers.ts";
 import type { Secret } from "../../../support/secret.ts";
 
 export const CREDENTIALS_FOLDER = "/etc/alertmanager-webhook";
@@ -32,7 +32,7 @@ function buildTemplates(cluster: string, { isJson = false, filter = "" } = {}) {
 
 /** ntfy formats Alertmanager's JSON with the templates in the query. A URL that has its own stays as it is. */
 function addNtfyTemplates(cluster: string, url: string): string {
-  if (/[?&](?:x-)?(?:template|tpl)=/i.test(url)) return url;
+  if (hasNtfyTemplate(url)) return url;
   const { title, text } = buildTemplates(cluster, { isJson: true });
   const query = new URLSearchParams({ template: "yes", title, message: text });
   return `${url}${url.includes("?") ? "&" : "?"}${query.toString()}`;
@@ -67,13 +67,21 @@ const chooseBySeverity = (then: string, otherwise: string) =>
   `{{ if and (eq .Status "firing") (eq .CommonLabels.severity "critical") }}${then}{{ else }}${otherwise}{{ end }}`;
 
 function buildServices(cluster: string, receivers: Receivers, mount: Mount) {
-  const { ntfy, discord, slack, telegram, pushover, email, pagerduty } = receivers;
+  const { ntfy, discord, slack, webhook, telegram, pushover, email, pagerduty } = receivers;
   const { title, text } = buildTemplates(cluster);
   const login = ntfy?.token && buildBearerLogin(mount("ntfy-token", ntfy.token));
   return {
     ntfy: ntfy && buildWebhook(cluster, "ntfy", mount("ntfy", ntfy.url), login),
     discord: discord && buildWebhook(cluster, "discord", mount("discord", discord)),
     slack: slack && buildWebhook(cluster, "slack", mount("slack", slack)),
+    webhook:
+      webhook &&
+      buildWebhook(
+        cluster,
+        undefined,
+        mount("webhook", webhook.url),
+        webhook.token && buildBearerLogin(mount("webhook-token", webhook.token)),
+      ),
     telegram:
       telegram &&
       listConfig("telegram", {

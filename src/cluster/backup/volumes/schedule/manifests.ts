@@ -6,7 +6,13 @@ import { STORAGE_NAMESPACE } from "../../../../manifests/platform/storage/layout
 import { buildAccount } from "../../../volumes/storage-class.ts";
 import { MEMORY_STEP_MIB } from "./memory.ts";
 import { FILES, SETTINGS_FOLDER } from "./settings.ts";
-import { MEMORY_ANNOTATION, METRICS_PORT, SCHEDULE_NAME, SECTION_ANNOTATION } from "./status.ts";
+import {
+  formatSection,
+  MEMORY_ANNOTATION,
+  METRICS_PORT,
+  SCHEDULE_NAME,
+  SECTION_ANNOTATION,
+} from "./status.ts";
 
 /** A Job that hangs blocks the following ones until then. */
 const DEADLINE_SECONDS = 24 * 60 * 60;
@@ -43,6 +49,7 @@ export function buildSchedule(
     ...agent.container,
     env: [
       { name: "NODE_NAME", valueFrom: { fieldRef: { fieldPath: "spec.nodeName" } } },
+      { name: "JOB_NAME", valueFrom: { fieldRef: { fieldPath: "metadata.labels['job-name']" } } },
       { name: "NODE_EXTRA_CA_CERTS", value: `${SETTINGS_FOLDER}/${FILES.authority}` },
     ],
     resources: { requests: { cpu: "10m", memory: `${memoryMib}Mi` } },
@@ -61,7 +68,7 @@ export function buildSchedule(
     ],
   };
   const annotations = {
-    [SECTION_ANNOTATION]: JSON.stringify(castle.backup),
+    [SECTION_ANNOTATION]: formatSection(castle),
     [MEMORY_ANNOTATION]: `${memoryMib}`,
   };
   const cronJob = {
@@ -89,6 +96,7 @@ export function buildSchedule(
     cluster: [...RULES, ...VOLUME_RULES],
     local: [
       allow("", ["pods"], ["list", "delete"]),
+      allow("batch", ["jobs"], ["get"]),
       allow("coordination.k8s.io", ["leases"], ["get", "create", "patch", "delete"]),
     ],
   });

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { SecretStore } from "../../../../clients/secrets/store.ts";
 import { readReplaceableRecord } from "../../../../clients/secrets/record.ts";
+import { JOB_RECEIVERS } from "../../../../spec/receivers.ts";
 
 /** Where the pod has its Secret, and the files in it. */
 export const SETTINGS_FOLDER = "/settings";
@@ -13,6 +14,8 @@ export const FILES = {
 
 /** With this argument, the backup's container only tests `backup.ping`. */
 export const TEST_PING = "test-ping";
+/** With this one, it only sends a test notification to `receivers`. */
+export const TEST_RECEIVERS = "test-receivers";
 
 export const accessShape = z.object({
   endpoint: z.string(),
@@ -40,6 +43,13 @@ export function readStoredAccess(store: Pick<SecretStore, "get">): Promise<Sched
   return readReplaceableRecord(store, "backup-credentials", z.union([accessShape, sftpAccessShape]));
 }
 
+const receiverShape = z.object({
+  name: z.enum(JOB_RECEIVERS),
+  url: z.string(),
+  token: z.string().optional(),
+});
+export type JobReceiver = z.infer<typeof receiverShape>;
+
 export const settingsShape = z.object({
   manifest: z.object({ castle: z.string(), cluster: z.string(), authority: z.string(), talos: z.string() }),
   place: z.string(),
@@ -55,6 +65,10 @@ export const settingsShape = z.object({
   volumesKey: z.string().optional(),
   /** The keys of castle.yaml through which a failure is reported. */
   alerts: z.array(z.string()).optional(),
+  /** The keys of the receivers that castle's Alertmanager notifies instead of the Job. */
+  alertmanagerKeys: z.array(z.string()).optional(),
+  /** Those that the Job notifies. Absent if there are none. */
+  receivers: z.array(receiverShape).optional(),
   /** The URL of `backup.ping`. */
   ping: z.string().optional(),
   pingToken: z.string().optional(),

@@ -4,7 +4,7 @@ import { isOwnedBy } from "../../../../clients/kubernetes/model/meta.ts";
 import { type Pod, Pods } from "../../../../clients/kubernetes/model/pod.ts";
 import { type Api, find, list } from "../../../../clients/kubernetes/model/read.ts";
 import { CronJobs, Jobs } from "../../../../clients/kubernetes/model/workload.ts";
-import type { Castle } from "../../../../spec/castle.ts";
+import { type AlertSections, listJobReceivers } from "../../../../spec/alerts.ts";
 import { parseJson } from "../../../../support/json.ts";
 import { STORAGE_NAMESPACE } from "../../../../manifests/platform/storage/layout.ts";
 import { MEMORY_STEP_MIB } from "./memory.ts";
@@ -98,15 +98,21 @@ function findReason(pods: readonly Pod[], job: string): string | undefined {
 
 export type ScheduleChange = "install" | "update" | "resume" | "remove";
 
+/** The value of `SECTION_ANNOTATION`. It also names the receivers that the Job notifies. */
+export function formatSection(castle: AlertSections): string {
+  const receivers = listJobReceivers(castle).map(({ name }) => name);
+  return JSON.stringify({ ...castle.backup, ...(receivers.length > 0 && { receivers }) });
+}
+
 /** What `castle up` would do with the CronJob. */
 export function findScheduleChange(
-  { backup }: Pick<Castle, "backup">,
+  castle: AlertSections,
   status?: ScheduleStatus,
 ): ScheduleChange | undefined {
-  if (backup.schedule === undefined) return status && "remove";
+  if (castle.backup.schedule === undefined) return status && "remove";
   if (status === undefined) return "install";
   if (status.isSuspended) return "resume";
-  return status.section === JSON.stringify(backup) ? undefined : "update";
+  return status.section === formatSection(castle) ? undefined : "update";
 }
 
 /** In the text format of Prometheus. */
