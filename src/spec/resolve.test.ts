@@ -54,9 +54,10 @@ describe("resolve", () => {
     expect(castleOf(`${SHORTEST}gitops: {}\nsites: []\n`)).toMatchObject({ sites: [] });
   });
 
-  test("the templates are valid, and the lab template has only the defaults, storage, all claims and metrics-server", () => {
-    const backup = 'storage: { size: 10GiB }\nbackup: { volumes: { include: ["*/*"] } }\n';
-    expect(castleOf(renderTemplate("fortress", "lab"))).toEqual(castleOf(SHORTEST + backup + METRICS));
+  test("the templates are valid, and the lab template has only the defaults and storage", () => {
+    expect(castleOf(renderTemplate("fortress", "lab"))).toEqual(
+      castleOf(`${SHORTEST}storage: { size: 10GiB }\n`),
+    );
     expect(castleOf(renderTemplate("keep", "proxmox")).hypervisor).toMatchObject({
       kind: "proxmox",
       hosts: ["pve"],

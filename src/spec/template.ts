@@ -1,14 +1,23 @@
 import { stringify } from "yaml";
 import type { HypervisorKind } from "./defaults.ts";
+import type { JobReceiverName } from "./receivers.ts";
 import { RENOVATE_COMMENTS } from "./renovate.ts";
 import type { Spec } from "./schema.ts";
 import { DEFAULT_KUBERNETES, DEFAULT_TALOS } from "./versions.ts";
+
+const NIGHTLY = "0 3 * * *";
+
+/** Where backups go, and who is notified if a scheduled one fails. */
+export interface BackupChoices {
+  readonly place?: string | undefined;
+  readonly receiver?: JobReceiverName | undefined;
+}
 
 /**
  * The commented, valid castle.yaml that `castle init` writes. For Proxmox, the addresses and endpoint are examples that
  * the user must review.
  */
-export function renderTemplate(name: string, kind: HypervisorKind): string {
+export function renderTemplate(name: string, kind: HypervisorKind, choices: BackupChoices = {}): string {
   const isLab = kind === "lab";
   return `${isLab ? labTemplate(name) : proxmoxTemplate(name)}
 network:
@@ -31,7 +40,7 @@ nodes:
     cores: ${isLab ? 2 : 4}
     memory: ${isLab ? 2 : 8}GiB
     disk: ${isLab ? 10 : 50}GiB
-${sharedSections(name, kind, { pool: "192.168.1.230-192.168.1.239", storage: { size: isLab ? "10GiB" : "100GiB" } })}`;
+${sharedSections(name, kind, { pool: "192.168.1.230-192.168.1.239", storage: { size: isLab ? "10GiB" : "100GiB" } })}${renderBackupSections(choices)}`;
 }
 
 /** The sections of castle.yaml that depend on a Proxmox cluster. */
@@ -40,7 +49,7 @@ export interface ProxmoxSections extends Pick<Spec, "hypervisor" | "network" | "
   readonly pool: string | undefined;
 }
 
-/** The castle.yaml for a Proxmox cluster that castle has read. */
+/** The castle.yaml for a Proxmox cluster that castle has read, without `renderBackupSections`. */
 export function renderProxmoxSpec(
   name: string,
   { hypervisor, network, nodes, ...others }: ProxmoxSections,
@@ -58,7 +67,7 @@ ${stringify({ nodes })}${sharedSections(name, "proxmox", others)}`;
 
 function labTemplate(name: string): string {
   return `# A lab cluster: real Talos nodes on this machine. Only the name and the hypervisor are required.
-# Every value below except storage, backup and metricsServer is the default; commented lines are examples.
+# The network and the nodes below are the defaults; commented lines are examples.
 castle: ${name}
 hypervisor: lab
 `;
@@ -125,18 +134,50 @@ ${prefix}kubernetes:
 # sites:
 #   - { name: blog, host: blog.example.org, source: ../blog-src, image: registry.lan/example/blog }
 
-# castle backup copies the data of these claims. "*/*" selects all but file shares, which you include or exclude by name.
-backup:
-  volumes:
-    include: ["*/*"]
-    # exclude: [media/films, "class:nfs"]
-  # to: s3://backups/castle
+`;
+}
 
-# Installed only with gitops.
-monitoring:
-  metricsServer: true # for kubectl top; set it to false if you install your own
+/** The cluster can write only to these locations, so only they get a schedule. */
+export function isRemote(place: string | undefined): boolean {
+  return /^(?:s3|sftp):\/\//.test(place ?? "");
+}
+
+/** The name of the placeholder for a receiver's URL. */
+export function nameUrlValue(receiver: JobReceiverName): string {
+  return `${receiver.toUpperCase()}_URL`;
+}
+
+/**
+ * The last sections of a new castle.yaml. Those without a choice are comments, so that a line from the manual can be
+ * added as it is.
+ */
+export function renderBackupSections({ place, receiver }: BackupChoices): string {
+  const backup =
+    place === undefined
+      ? `# backup:
+#   to: sftp://castle@nas.lan/backups # or s3://BUCKET/PREFIX; by default your data folder
+#   schedule: "${NIGHTLY}" # in UTC; needs SFTP or S3`
+      : `backup:
+  to: ${JSON.stringify(place)}${isRemote(place) ? `\n  schedule: "${NIGHTLY}" # in UTC` : ""}
+  # keepDays: 90 # by default, all backups are kept
+  # volumes: { exclude: [media/films, "class:nfs"] }`;
+  const monitoring =
+    receiver === undefined
+      ? `# monitoring:
+#   receivers: { ntfy: https://ntfy.lan/castle }
+#   metricsServer: true # for kubectl top
+#   prometheus: true
+#   grafana: true`
+      : `monitoring:
+  receivers:
+    ${receiver}: "\${${nameUrlValue(receiver)}}" # from the secret store
+  # metricsServer: true # for kubectl top
   # prometheus: true
-  # grafana: true
-  # receivers: { ntfy: https://ntfy.lan/castle }
+  # grafana: true`;
+  return `# Backups contain every claim but file shares. See docs/tasks/protect-data.md.
+${backup}
+
+# A scheduled backup that fails notifies the receivers. The other keys need gitops.
+${monitoring}
 `;
 }

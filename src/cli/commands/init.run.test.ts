@@ -64,8 +64,6 @@ test("a lab's spec pins no version", async () => {
     "network",
     "nodes",
     "storage",
-    "backup",
-    "monitoring",
   ]);
 });
 

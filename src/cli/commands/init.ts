@@ -1,3 +1,4 @@
+import { JOB_RECEIVERS } from "../../spec/receivers.ts";
 import { defineCommand } from "../define-command.ts";
 import { clusterFlags, type FlagValues, switchFlag, textFlag } from "../flags.ts";
 
@@ -17,6 +18,17 @@ const initFlags = {
   name: { kind: "parsed", parse: String, brief: "The cluster's name", default: "fortress" },
   proxmox: switchFlag("Target Proxmox hosts instead of the lab"),
   ...endpointFlags,
+  backupTo: textFlag(
+    "PLACE",
+    "Where backups go: a folder, or with a nightly schedule s3://BUCKET/PREFIX or sftp://USER@HOST/PATH",
+  ),
+  notify: {
+    kind: "enum",
+    values: JOB_RECEIVERS,
+    brief: "The service that is notified of a failed backup; castle secrets set stores its URL",
+    optional: true,
+  },
+  yes: switchFlag("Ask no questions"),
 } as const;
 
 export type EndpointFlags = FlagValues<typeof endpointFlags>;
@@ -25,7 +37,7 @@ export type InitFlags = FlagValues<typeof initFlags>;
 export const initCommand = defineCommand({
   brief: "Create a castle.yaml that describes your cluster",
   fullDescription:
-    "Writes a commented castle.yaml for the local lab, or for Proxmox hosts with --proxmox. With --endpoint and the token in PROXMOX_VE_API_TOKEN, reads the hosts, storages and bridges, and writes a configuration that fits them. Never overwrites a file.",
+    "Writes a commented castle.yaml for the local lab, or for Proxmox hosts with --proxmox. With --endpoint and the token in PROXMOX_VE_API_TOKEN, reads the hosts, storages and bridges, and writes a configuration that fits them. Never overwrites a file.\n\nOn a terminal, it asks where backups go and who is notified of a failure, and checks your copy of the age identity. With --yes or -o json, it uses only the flags.",
   flags: initFlags,
   loader: async () => (await import("./init.run.ts")).writeSpec,
 });

@@ -6,26 +6,44 @@ import { type HostContext, resolvePaths } from "../../cluster/context/context.ts
 import { formatProblems } from "../../spec/problem-text.ts";
 import { SCHEMA_FILE } from "../../spec/json-schema.ts";
 import { parseSpec } from "../../spec/parse.ts";
-import { renderTemplate } from "../../spec/template.ts";
+import {
+  type BackupChoices,
+  nameUrlValue,
+  renderBackupSections,
+  renderTemplate,
+} from "../../spec/template.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { exists } from "../../support/exists.ts";
+import { isFailure } from "../../support/errors/failure.ts";
+import type { Secret } from "../../support/secret.ts";
+import { storeNewValue } from "../secrets/values.ts";
+import { assertChoices } from "./choices.ts";
+import type { Dialogue } from "./prompt.ts";
+import { type Answers, askQuestions, locateIdentity } from "./questions.ts";
+import { describeProtection } from "./summary.ts";
 
-interface InitOptions {
+interface InitOptions extends BackupChoices {
   readonly file: string;
   readonly name: string;
   /** Use the template for Proxmox instead of that for the lab. */
   readonly proxmox: boolean;
   /** Called after the name and the file are checked. If it returns undefined, the template is written as it is. */
   readonly readProxmox: () => Promise<ProxmoxOptions | undefined>;
+  /** Absent if nobody can be asked. */
+  readonly dialogue: Dialogue | undefined;
 }
 
 /**
  * Writes a new castle.yaml. With an endpoint, it fits the file to that Proxmox cluster, and `summary` says how.
- * @throws CastleError spec/exists, spec/invalid, infra/…
+ * @throws CastleError spec/exists, spec/invalid, command/usage, infra/…, secrets/…
  */
-export async function init(context: HostContext, { file, name, proxmox, readProxmox }: InitOptions) {
+export async function init(
+  context: HostContext,
+  { file, name, proxmox, readProxmox, dialogue, ...given }: InitOptions,
+) {
   const path = resolve(context.cwd, file);
-  const template = renderTemplate(name, proxmox ? "proxmox" : "lab");
+  const kind = proxmox ? "proxmox" : "lab";
+  const template = renderTemplate(name, kind);
   const parsed = parseSpec(template, file);
   if ("problems" in parsed) {
     throw new CastleError("spec/invalid", {
@@ -35,11 +53,13 @@ export async function init(context: HostContext, { file, name, proxmox, readProx
     });
   }
   if (await exists(path)) throw existsError(file);
+  assertChoices(given);
   const options = await readProxmox();
-  const { text, summary } =
-    options === undefined
-      ? { text: template, summary: [] }
-      : await draftFromProxmox(context, { ...options, file, name: parsed.castle.name });
+  // Before the questions, so that a refusal of Proxmox wastes no answers.
+  const draft = options && (await draftFromProxmox(context, { ...options, file, name: parsed.castle.name }));
+  const answers: Answers = (await dialogue?.((prompt) => askQuestions(context, prompt, given))) ?? given;
+  const text =
+    draft === undefined ? renderTemplate(name, kind, answers) : draft.text + renderBackupSections(answers);
   const schema = pathToFileURL(join(resolvePaths(context).installation, SCHEMA_FILE)).href;
   await mkdir(dirname(path), { recursive: true });
   await writeFile(path, `# yaml-language-server: $schema=${schema}\n${text}`, { flag: "wx" }).catch(
@@ -47,7 +67,28 @@ export async function init(context: HostContext, { file, name, proxmox, readProx
       throw error.code === "EEXIST" ? existsError(file) : error;
     },
   );
-  return { path, summary };
+  const { receiver, url, isIdentitySaved } = answers;
+  if (receiver !== undefined && url !== undefined) await storeUrl(context, file, nameUrlValue(receiver), url);
+  if (isIdentitySaved === false) {
+    context.report({
+      type: "warning",
+      message: "Without a copy of your age identity, the backups are lost with this computer",
+      hint: `save ${locateIdentity(context)} in another place`,
+    });
+  }
+  return { path, summary: draft?.summary ?? [], protection: describeProtection(answers) };
+}
+
+/** @throws CastleError secrets/… */
+async function storeUrl(context: HostContext, file: string, name: string, url: Secret): Promise<void> {
+  await storeNewValue(context, file, name, url).catch((cause: unknown) => {
+    if (!isFailure(cause)) throw cause;
+    throw new CastleError(cause.code, {
+      message: `Wrote ${file}, but the URL was not stored. ${cause.message}`,
+      hint: `${cause.hint ?? "fix that"}; then: castle secrets set ${name} < FILE`,
+      cause,
+    });
+  });
 }
 
 function existsError(file: string): CastleError {

@@ -54,6 +54,18 @@ export async function setValue(host: HostContext, file: string, name: string, in
 }
 
 /**
+ * Stores a value for a castle.yaml that has just been written. Its backup location is not set up yet, so the store's
+ * history starts with the next write.
+ */
+export async function storeNewValue(host: HostContext, file: string, name: string, value: Secret) {
+  const context = { ...host, ...(await readBareSpec(host, file)) };
+  const store = openSecretStore({ ...context, isTemporary: true });
+  await withStoreLock(context, "init", () =>
+    putWithCopy({ store, now: context.now }, `value-${name}`, value),
+  );
+}
+
+/**
  * Writes the value of a placeholder to a new file that only the user can read.
  * @throws CastleError secrets/no-value, secrets/invalid-value
  */
