@@ -1,4 +1,6 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
+import type { HeldVolume } from "../../cluster/backup/files/contents.ts";
+import { findEarlierCopy } from "../../features/restore/complete-backup.ts";
 import { formatEmptyClaims } from "../../features/restore/empty-claims.ts";
 import { type RestoreRequest, restoreConfig, runRestore } from "../../features/restore/run-restore.ts";
 import type { VolumesToRestore } from "../../features/restore/restore-disks.ts";
@@ -58,7 +60,7 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
       data: {
         ...common,
         dryRun: true,
-        volumes: source.volumes?.held.map(({ claim, bytes }) => ({ claim, bytes })),
+        volumes: source.volumes?.held.map((volume) => describeVolume(volume, source.volumes)),
       },
       text: `${location.name} is intact and belongs to cluster ${castle.name}. It has ${etcd.objects} objects from ${taken}.`,
     });
@@ -76,7 +78,11 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
       milliseconds,
       volumes:
         source.volumes &&
-        volumes.map(({ source: { claim, bytes }, node, action }) => ({ claim, bytes, node, action })),
+        volumes.map(({ source: volume, node, action }) => ({
+          ...describeVolume(volume, source.volumes),
+          node,
+          action,
+        })),
     },
     text: [
       `Cluster ${castle.name} is restored to its state from ${taken}${isComplete ? "" : ", except for the data of some claims"}: ${etcd.objects} objects in ${formatElapsed(milliseconds)}.`,
@@ -97,6 +103,10 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
   });
 });
 
+function describeVolume({ claim, bytes }: HeldVolume, restored: VolumesToRestore | undefined) {
+  return { claim, bytes, taken: restored && findEarlierCopy(restored, claim)?.taken };
+}
+
 function formatVolumeResults(
   results: readonly VolumeRestore[],
   restored: VolumesToRestore | undefined,
@@ -107,7 +117,11 @@ function formatVolumeResults(
     kept: "not restored: it keeps its data on",
   };
   return [
-    ...results.map(({ source, node, action }) => `Volume ${source.claim} was ${outcomes[action]} ${node}.`),
+    ...results.map(({ source, node, action }) => {
+      const { taken } = describeVolume(source, restored);
+      const from = taken === undefined || action === "kept" ? "" : `, from the earlier backup of ${taken}`;
+      return `Volume ${source.claim} was ${outcomes[action]} ${node}${from}.`;
+    }),
     ...(results.some(
       ({ action, source }) => action === "kept" && restored?.held.some(({ claim }) => claim === source.claim),
     )

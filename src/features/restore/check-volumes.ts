@@ -1,5 +1,4 @@
-import { NO_CLAIM } from "../../cluster/backup/files/claims.ts";
-import type { BackupContents, HeldVolume } from "../../cluster/backup/files/contents.ts";
+import type { BackupVolumes, HeldVolume } from "../../cluster/backup/files/contents.ts";
 import { findFullerCopy, listCopies } from "../../cluster/backup/files/copies.ts";
 import { isSelectable } from "../../cluster/backup/files/origin.ts";
 import { findLeftBehind } from "../../cluster/backup/files/retention.ts";
@@ -7,10 +6,9 @@ import { readOrigin } from "../../cluster/backup/files/rotated-secrets.ts";
 import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
 import type { BackupLocation } from "../../cluster/context/backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { isFailure } from "../../support/errors/failure.ts";
-import type { Effect } from "../../cluster/infrastructure/effects.ts";
+import { groupBy } from "../../support/group-by.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { formatBytes } from "../../support/format.ts";
 import { listClaimsOf } from "../../cluster/backup/volumes/claims/copies.ts";
@@ -18,9 +16,7 @@ import { STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
 import { sumBytes } from "../../cluster/backup/volumes/restore-plan.ts";
 import { openRestoreSource } from "../../cluster/backup/volumes/restore-source.ts";
 import { describeMissing } from "../../cluster/backup/volumes/write-backup.ts";
-import { createCopyReader } from "../../cluster/change/backup-copies.ts";
-import { decideRestores, listRestoreEffects } from "../../cluster/change/decide-restores.ts";
-import { listHeldClaims } from "../../cluster/change/hold-claims.ts";
+import { type CompletedBackup, findEarlierCopy } from "./complete-backup.ts";
 import type { ClaimPlace } from "./move/claims.ts";
 import { planDatabases } from "./plan-databases.ts";
 import type { VolumesToRestore } from "./restore-disks.ts";
@@ -36,7 +32,7 @@ export interface VolumeFlags {
 }
 
 interface CheckedVolumes extends VolumesToRestore {
-  /** About the databases with a WAL archive. */
+  /** About the claims that the backup lacks, and the databases with a WAL archive. */
   readonly notes: readonly string[];
 }
 
@@ -50,7 +46,7 @@ const SKIP_HINT = "--skip-volumes restores the objects only";
 export async function checkVolumes(
   context: CastleContext,
   { storage, name }: BackupLocation,
-  contents: BackupContents,
+  contents: CompletedBackup,
   flags: VolumeFlags & { readonly moved: readonly ClaimPlace[] },
 ): Promise<CheckedVolumes | undefined> {
   const { overwriteVolumes, skipVolumes, except = [], moved } = flags;
@@ -60,68 +56,23 @@ export async function checkVolumes(
   warnOfOmitted(flags, path, warn);
   if (skipVolumes) return undefined;
   const { missing = [] } = contents.manifest.volumes ?? {};
-  const { left, notes, hasOwnRecovery, ...all } = await planDatabases(
-    contents,
-    overwriteVolumes,
-    context.signal,
-  );
+  const { left, notes, ...all } = await planDatabases(contents, overwriteVolumes, context.signal);
   const held = all.held.filter(({ claim }) => !except.includes(claim)).map((one) => relocate(one, moved));
-  const earlier = (await findEarlierCopies(context, path, contents)).filter(
-    ({ claim }) => !hasOwnRecovery(claim),
-  );
-  const isSupplied = (claim: string | undefined) =>
-    earlier.some((one) => one.claim === claim && one.copy !== undefined);
-  for (const gap of missing.filter(({ claim = "" }) => !left.includes(claim)))
-    warn(
-      `This backup is missing ${describeMissing(gap)}`,
-      isSupplied(gap.claim)
-        ? "if its volume has no data, an earlier backup is used"
-        : `if no disk has the data, run this after the restore: castle volumes restore ${gap.claim ?? "NAME"}`,
-    );
-  const origin = readOrigin(contents);
-  // After a move, only a backup from the former hosts may have a claim's data.
-  const backups = (await readBackups(storage, castle.name)).filter(
-    (one) => one.origin?.cluster === origin.cluster && isSelectable(one.origin, origin),
-  );
-  const copies = await listCopies(storage, castle.name, backups);
-  for (const volume of held) {
-    const fuller = findFullerCopy(copies, {
-      ...volume,
-      taken: contents.manifest.taken,
-      backup: name,
-      origin,
-    });
-    if (fuller !== undefined) warn(fuller.message, fuller.hint);
-  }
-  for (const { claim, backup, taken } of findLeftBehind(
-    copies.filter((one) => one.origin?.hypervisor === origin.hypervisor),
-    backups.find((one) => one.name === name),
-  ).filter(({ claim }) => !isSupplied(claim) && !left.includes(claim)))
-    warn(
-      `This backup lacks ${claim}, which the backup of ${taken} has`,
-      `castle volumes restore ${claim} --from ${backup}`,
-    );
-  for (const message of new Set(earlier.flatMap(({ warnings = [] }) => warnings)))
-    warn(message, "castle backup list");
+  const lacking = contents.lacking.filter(({ claim }) => !left.includes(claim) && !except.includes(claim));
+  await warnOfOtherCopies(context, { storage, name }, { ...contents, lacking }, { held, archived: left });
   const volumes = {
     held,
-    notes,
-    earlier: [
-      ...listRestoreEffects(earlier).filter((one) => one.kind === "restore-volume"),
-      ...left.map((claim): Effect => ({ kind: "check-volume", claim })),
-    ],
-    claims: [
-      ...new Set([
-        ...listClaimsOf({ held, missing }),
-        ...earlier.map(({ claim }) => claim).filter(isSupplied),
-        ...left,
-      ]),
-    ],
+    lacking,
+    archived: left,
+    notes: [...describeLacking(lacking, missing), ...notes],
+    claims: [...new Set([...listClaimsOf({ held, missing }), ...left])],
     backup: path,
     overwrite: overwriteVolumes,
   };
   if (held.length === 0)
-    return volumes.claims.length === 0 ? undefined : { ...volumes, repository: undefined };
+    return volumes.claims.length + volumes.notes.length === 0
+      ? undefined
+      : { ...volumes, repository: undefined };
   const onDisks = held.filter(({ source }) => (source?.storageClass ?? STORAGE_CLASS) === STORAGE_CLASS);
   const capacity = listStorageNodes(castle).reduce((sum, node) => sum + (node.storage?.size ?? 0) * GIB, 0);
   const size = `${name} contains ${formatBytes(sumBytes(onDisks))} of volumes`;
@@ -144,6 +95,41 @@ export async function checkVolumes(
       cause: error,
     });
   }
+}
+
+/** Names the copies that the owner may prefer: a fuller one, or one of a claim that was excluded or deleted. */
+async function warnOfOtherCopies(
+  { castle, report }: CastleContext,
+  { storage, name }: BackupLocation,
+  contents: CompletedBackup,
+  { held, archived }: Pick<VolumesToRestore, "held" | "archived">,
+): Promise<void> {
+  const warn = (message: string, hint: string) => report({ type: "warning", message, hint });
+  const { taken, volumes } = contents.manifest;
+  const origin = readOrigin(contents);
+  // After a move, only a backup from the former hosts may have a claim's data.
+  const backups = (await readBackups(storage, castle.name)).filter(
+    (one) => one.origin?.cluster === origin.cluster && isSelectable(one.origin, origin),
+  );
+  const copies = await listCopies(storage, castle.name, backups);
+  for (const volume of held.filter(({ claim }) => findEarlierCopy(contents, claim) === undefined)) {
+    const fuller = findFullerCopy(copies, { ...volume, taken, backup: name, origin });
+    if (fuller !== undefined) warn(fuller.message, fuller.hint);
+  }
+  for (const message of new Set(contents.lacking.flatMap(({ warnings = [] }) => warnings)))
+    warn(message, "castle backup list");
+  const covered = new Set([
+    ...archived,
+    ...(volumes?.held ?? []).flatMap(({ claim, covers = [] }) => [claim, ...covers]),
+  ]);
+  for (const copy of findLeftBehind(
+    copies.filter((one) => one.origin?.hypervisor === origin.hypervisor),
+    backups.find((one) => one.name === name),
+  ).filter(({ claim }) => !covered.has(claim)))
+    warn(
+      `This backup lacks ${copy.claim}, which the backup of ${copy.taken} has`,
+      `castle volumes restore ${copy.claim} --from ${copy.backup}`,
+    );
 }
 
 function warnOfOmitted(
@@ -174,27 +160,35 @@ function relocate(copy: HeldVolume, moved: readonly ClaimPlace[]): HeldVolume {
   };
 }
 
-/** The copies in earlier backups of the claims that this one could not read, or did not select. */
-function findEarlierCopies(context: CastleContext, backup: string, { manifest }: BackupContents) {
-  const { missing = [], foreign = [] } = manifest.volumes ?? {};
-  const unselected = foreign.filter(
-    ({ excluded, reason = "" }) => excluded !== true && !reason.endsWith(NO_CLAIM),
-  );
-  const candidates = [...missing, ...unselected].flatMap(({ claim, storageClass }) =>
-    claim === undefined || storageClass === undefined ? [] : { claim, storageClass },
-  );
-  const open = createCopyReader(context, openSecretStore(context));
-  return decideRestores(() => open(backup), undefined, candidates);
+/** A claim that was not selected, and that no backup has, is named only if it starts empty. */
+function describeLacking(
+  lacking: CompletedBackup["lacking"],
+  missing: BackupVolumes["missing"],
+): readonly string[] {
+  const describeSource = ({ claim, copy, error, storageClass }: CompletedBackup["lacking"][number]) => {
+    if (copy !== undefined) return `The data comes from the backup of ${copy.taken}`;
+    if (error !== undefined) return `Earlier backups cannot supply the data: ${error.message}`;
+    const isSelected = storageClass === STORAGE_CLASS || missing.some((gap) => gap.claim === claim);
+    return isSelected ? "No earlier backup has the data, so only what is on the disks remains" : "";
+  };
+  return [
+    ...[...groupBy(lacking, describeSource)].flatMap(([source, own]) =>
+      source === "" ? [] : `This backup lacks ${own.map(({ claim }) => claim).join(", ")}. ${source}.`,
+    ),
+    ...missing.map((gap) => `This backup could not read ${describeMissing(gap).replace(/\.$/, "")}.`),
+  ];
 }
 
 export function formatVolumePlan(volumes: CheckedVolumes | undefined): readonly string[] {
   if (volumes === undefined || volumes.held.length === 0) return volumes?.notes ?? [];
+  const own = volumes.held.filter(({ claim }) => findEarlierCopy(volumes, claim) === undefined);
+  const names = own.map(({ claim }) => claim).join(", ");
   return [
-    `Volumes in the backup (${formatBytes(sumBytes(volumes.held))}): ${volumes.held.map(({ claim }) => claim).join(", ")}.`,
+    ...(own.length === 0 ? [] : [`Volumes in the backup (${formatBytes(sumBytes(own))}): ${names}.`]),
+    ...volumes.notes,
     volumes.overwrite
       ? "They replace the data on the disks: everything written to them since the backup is lost."
       : "Volumes that have lost their data are restored. The others keep their data, unless you add --overwrite-volumes.",
-    ...volumes.notes,
   ];
 }
 
@@ -204,6 +198,5 @@ export function omitRestored(
   volumes: VolumesToRestore | undefined,
 ): readonly string[] {
   const restored = listClaimsOf({ held: [...(volumes?.held ?? [])], missing: [] });
-  const others = listHeldClaims(volumes?.earlier ?? []);
-  return claims.filter((claim) => !restored.includes(claim) && !others.includes(claim));
+  return claims.filter((claim) => !restored.includes(claim) && !volumes?.archived.includes(claim));
 }

@@ -32,6 +32,10 @@ export const restoreDocuments = {
           z.object({
             claim: z.string(),
             bytes: z.int(),
+            taken: z
+              .string()
+              .optional()
+              .describe("Set if the backup lacks the claim: the time of the earlier backup that has it"),
             node: z.string().optional(),
             action: z
               .enum(["restored", "kept", "replaced"])

@@ -25,6 +25,7 @@ import { parseSpecFile, readBareSpec, readSpecText } from "../../cluster/context
 import { fetchSecrets } from "../../cluster/context/current-secrets.ts";
 import type { VolumeBytes } from "../../spec/edit/other-hardware.ts";
 import type { VolumeFlags } from "./check-volumes.ts";
+import { type CompletedBackup, completeBackup } from "./complete-backup.ts";
 import { listCandidates } from "../backup/files/list-candidates.ts";
 import { sumRestored } from "./move/plan-move.ts";
 
@@ -68,7 +69,10 @@ export async function openRestore(context: HostContext, backup: string, flags: O
   await fetchSecrets({ ...restoring, ...bare }, location.storage.description);
   const read = await parseSpecFile(restoring, { file, text }, saved, versions);
   assertUnlocked(read.castle);
-  const bytes = sumRestored(contents.manifest.volumes?.held ?? [], flags);
+  const completed: CompletedBackup = flags.skipVolumes
+    ? { ...contents, lacking: [] }
+    : await completeBackup({ ...restoring, ...read }, location, contents);
+  const bytes = sumRestored(completed.manifest.volumes?.held ?? [], flags);
   const fitted =
     proxmox && (hasSpec ? assertOnHosts(read, proxmox) : await refit(context, read, bytes, proxmox));
   const adapted = fitted === undefined ? read : await parseSpecFile(restoring, { file, text: fitted }, saved);
@@ -78,7 +82,7 @@ export async function openRestore(context: HostContext, backup: string, flags: O
     assertInside(context, spec, [...missing.keys()]);
     missing.set(spec.path, Buffer.from(spec.text));
   }
-  return { spec, location, contents, missing, restored };
+  return { spec, location, contents: completed, missing, restored };
 }
 
 /** The names of the files show their clusters. */

@@ -49,5 +49,5 @@ export async function planDatabases(contents: BackupContents, overwrite: boolean
     const isAffected = isRestored || left.some((claim) => nameDatabase(claim) === database);
     return archive !== undefined && isAffected ? describeArchive(database, archive, { isRestored }) : [];
   });
-  return { held, left, notes, hasOwnRecovery };
+  return { held, left, notes };
 }

@@ -10,12 +10,14 @@ import { planMachineRestarts } from "../up/effects.ts";
 import { findCniChange } from "../../cluster/platform/pod-network/guard.ts";
 import { readRunningConfigs } from "../../cluster/node/preconditions.ts";
 import { toRestoreEffect } from "../../cluster/backup/recovery/restore-effects.ts";
+import { locateBackup } from "../../cluster/backup/volumes/claims/copies.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { getAt } from "../../spec/config-tree.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { listUserPatches } from "../../spec/patch-translation.ts";
 import { omitRestored } from "./check-volumes.ts";
 import { assertEtcdClearable } from "./clear-etcd.ts";
+import { findEarlierCopy } from "./complete-backup.ts";
 import { findEmptyClaims, formatEmptyClaims, listOrphanedClaims, type VolumeLayout } from "./empty-claims.ts";
 import { listHeld } from "./hold-claims.ts";
 import { findRunningNodes } from "./move/former-nodes.ts";
@@ -179,7 +181,7 @@ function buildPlan(
       ...affectNodes("join", selectByState(nodes, "missing", "empty")),
       ...move.effects,
       ...checks,
-      ...(volumes === undefined ? [] : [...listVolumeEffects(volumes, taken), ...volumes.earlier]),
+      ...(volumes === undefined ? [] : listVolumeEffects(volumes, taken)),
     ],
     wipes,
     finishes: () => true,
@@ -189,13 +191,17 @@ function buildPlan(
   };
 }
 
-function listVolumeEffects({ held, backup, overwrite }: VolumesToRestore, taken: string): readonly Effect[] {
-  return held.flatMap((volume) =>
-    [volume.claim, ...(volume.covers ?? [])].flatMap((claim): Effect[] => [
+function listVolumeEffects(volumes: VolumesToRestore, taken: string): readonly Effect[] {
+  const { held, archived, backup, overwrite } = volumes;
+  const restores = held.flatMap((volume) => {
+    const earlier = findEarlierCopy(volumes, volume.claim);
+    const path = earlier === undefined ? backup : locateBackup(earlier);
+    return [volume.claim, ...(volume.covers ?? [])].flatMap((claim): Effect[] => [
       { kind: overwrite ? "overwrite-volume" : "write-volume", claim },
-      toRestoreEffect(claim, { ...volume, taken }, backup, { ifEmpty: !overwrite }),
-    ]),
-  );
+      toRestoreEffect(claim, earlier ?? { ...volume, taken }, path, { ifEmpty: !overwrite }),
+    ]);
+  });
+  return [...restores, ...archived.map((claim): Effect => ({ kind: "check-volume", claim }))];
 }
 
 function dataLossError(losses: string): CastleError {

@@ -6,7 +6,7 @@ import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { Pods } from "../../clients/kubernetes/model/pod.ts";
 import { remove } from "../../clients/kubernetes/model/read.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
-import type { Effect } from "../../cluster/infrastructure/effects.ts";
+import type { Decision } from "../../cluster/change/decide-restores.ts";
 import { withApiRetry } from "../../cluster/infrastructure/cluster-access.ts";
 import { restoreAllVolumes } from "../../cluster/backup/recovery/restore-volumes.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
@@ -18,8 +18,10 @@ import { planRestore, type VolumeRestore } from "../../cluster/backup/volumes/re
 
 export interface VolumesToRestore {
   readonly held: readonly HeldVolume[];
-  /** For the claims that only an earlier backup has. */
-  readonly earlier: readonly Effect[];
+  /** The claims that the backup itself lacks. Those with a copy in an earlier backup are in `held` too. */
+  readonly lacking: readonly Decision[];
+  /** The claims of the databases that are left to their WAL archives. */
+  readonly archived: readonly string[];
   /** The claims that are restored under a hold, and the backup's path or address for that. */
   readonly claims: readonly string[];
   readonly backup: string;

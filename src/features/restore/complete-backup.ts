@@ -1,0 +1,121 @@
+import { NO_CLAIM } from "../../cluster/backup/files/claims.ts";
+import type { BackupContents, BackupVolumes, HeldVolume } from "../../cluster/backup/files/contents.ts";
+import { parseHistory } from "../../cluster/backup/read-etcd.ts";
+import { findCopy, type OpenCopies } from "../../cluster/backup/volumes/claims/copies.ts";
+import { nameSaved } from "../../cluster/backup/volumes/claims/definitions.ts";
+import type { Copy } from "../../cluster/backup/volumes/claims/volume-content.ts";
+import { createCopyReader } from "../../cluster/change/backup-copies.ts";
+import { type Decision, decideRestores } from "../../cluster/change/decide-restores.ts";
+import type { Candidate } from "../../cluster/change/lost-claims.ts";
+import type { BackupLocation } from "../../cluster/context/backups.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
+import { groupBy } from "../../support/group-by.ts";
+import { readLayout, type VolumeLayout } from "./empty-claims.ts";
+
+/** A backup whose list of volumes also has the copies that earlier backups supply. */
+export interface CompletedBackup extends BackupContents {
+  /** The claims that the backup itself has no data of. One with a `copy` gets that. */
+  readonly lacking: readonly Decision[];
+}
+
+interface LackingClaim extends Candidate {
+  /** The nodes that may have had its data at the time of the backup. */
+  readonly nodes: readonly string[];
+}
+
+const NO_VOLUMES: BackupVolumes = { held: [], missing: [], foreign: [], disks: [] };
+
+/**
+ * Gives each claim that the backup lacks the newest copy from before that backup. The rest of the restore treats those
+ * like the backup's own volumes: they get a place, count for the room, and can be left out with --except.
+ */
+export async function completeBackup(
+  context: CastleContext,
+  { storage, name }: BackupLocation,
+  contents: BackupContents,
+): Promise<CompletedBackup> {
+  const { manifest, snapshot } = contents;
+  const read = async () => readLayout(parseHistory(snapshot, name).keysAt(), manifest, context.signal);
+  // `checkBackup` reports a damaged snapshot.
+  const claims = listLacking(contents, await read().catch(ignoreFailure));
+  const reader = createCopyReader(context, openSecretStore(context));
+  const open: OpenCopies = async () => {
+    const found = await reader(`${storage.description}/${name}`);
+    return found && { ...found, copies: found.copies.filter(({ isMissing }) => isMissing !== true) };
+  };
+  const lacking = await decideRestores(open, undefined, claims);
+  const supplied = claims.flatMap((one) => {
+    const { copy } = lacking.find(({ claim }) => claim === one.claim) ?? {};
+    return copy === undefined ? [] : { ...one, copy };
+  });
+  if (supplied.length === 0) return { ...contents, lacking };
+  const own = manifest.volumes ?? NO_VOLUMES;
+  const added = [...groupBy(supplied, ({ copy }) => copy.snapshot).values()].flatMap((group) => {
+    const first = group.find(({ claim, copy }) => claim === copy.claim) ?? group[0];
+    const covers = group.flatMap((one) => (one === first ? [] : one.claim));
+    return first === undefined ? [] : adaptCopy(first.copy, first, covers);
+  });
+  const isStillLacking = ({ claim }: { readonly claim?: string | undefined }) =>
+    supplied.every((one) => one.claim !== claim);
+  const volumes = {
+    ...own,
+    held: [...own.held, ...added],
+    missing: own.missing.filter(isStillLacking),
+    foreign: own.foreign.filter(isStillLacking),
+  };
+  return { ...contents, manifest: { ...manifest, volumes }, lacking };
+}
+
+/** The claims that the cluster had at the time of the backup, and that the backup neither has nor excludes. */
+function listLacking(
+  { manifest }: BackupContents,
+  layout: VolumeLayout | undefined,
+): readonly LackingClaim[] {
+  const { held, missing, foreign } = manifest.volumes ?? NO_VOLUMES;
+  const { volumes = [] } = layout ?? {};
+  const known = [
+    ...foreign.filter(({ reason = "" }) => !reason.endsWith(NO_CLAIM)),
+    ...missing.flatMap(({ claim, storageClass = STORAGE_CLASS }) =>
+      claim === undefined ? [] : { claim, storageClass },
+    ),
+    ...volumes.filter(({ place }) => place === "data-disk"),
+  ];
+  const settled = new Set([
+    "unclaimed",
+    ...held.flatMap(({ claim, covers = [] }) => [claim, ...covers]),
+    ...foreign.flatMap(({ claim, excluded }) => (excluded === true ? claim : [])),
+  ]);
+  return [...new Map(known.map((one) => [one.claim, one])).values()]
+    .flatMap(({ claim, storageClass }) => {
+      const saved = manifest.claims?.definitions.find((one) => nameSaved(one) === claim);
+      if (settled.has(claim) || (saved !== undefined && findCopy(held, saved) !== undefined)) return [];
+      const nodes = volumes.flatMap((one) => (one.claim === claim ? (one.copies?.flat() ?? []) : []));
+      // `planDatabases` decides about WAL archives.
+      return { claim, storageClass, nodes, ...(saved && { saved: { ...saved, walArchive: undefined } }) };
+    })
+    .toSorted((one, other) => one.claim.localeCompare(other.claim));
+}
+
+/** The claim may have moved to another node or class since the copy, and a database may have other instances. */
+function adaptCopy(
+  copy: Copy,
+  { claim, nodes, storageClass = STORAGE_CLASS }: LackingClaim,
+  covers: string[],
+): HeldVolume {
+  const { disk, snapshot, bytes, diskBytes, files, hook, source } = copy;
+  const node = nodes.includes(copy.node) ? copy.node : (nodes[0] ?? copy.node);
+  const volume = { claim, node, disk, snapshot, bytes, diskBytes, files, hook, covers };
+  if (source === undefined && storageClass === STORAGE_CLASS) return volume;
+  return { ...volume, source: { method: "files", ...source, storageClass } };
+}
+
+/** The copy from an earlier backup that the claim gets. */
+export function findEarlierCopy(
+  { lacking }: Pick<CompletedBackup, "lacking">,
+  claim: string,
+): Copy | undefined {
+  return lacking.find((one) => one.claim === claim)?.copy;
+}
