@@ -77,7 +77,9 @@ export function createCommand<Flags extends object, Args extends readonly unknow
         pauseProgress: progress.pause,
       };
       const ask = canAsk(context) ? (question: string) => askYesNo(context, question) : undefined;
-      const result = await work({ ...context, ask }, flags, ...args);
+      const tell =
+        ask && ((text: string) => void progress.pause(async () => this.process.stderr.write(`${text}\n`)));
+      const result = await work({ ...context, ask, tell }, flags, ...args);
       progress.stop();
       if (result.kind === "Passed") return;
       // The result repeats the warnings for a terminal, or for a reader of standard output alone.

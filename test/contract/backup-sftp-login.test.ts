@@ -7,10 +7,14 @@ import { backupFileName } from "../../src/cluster/backup/files/file-name.ts";
 import { planProtection } from "../../src/cluster/backup/install-schedule.ts";
 import { describeWeakening, saveProtection } from "../../src/cluster/backup/protection.ts";
 import { openStorage } from "../../src/cluster/backup/scheduled-backup.ts";
-import { resolveAccess } from "../../src/cluster/change/backup-schedule.ts";
+import { testLocation } from "../../src/cluster/backup/volumes/schedule/location-test.ts";
+import { checkScheduleAccess, resolveAccess } from "../../src/cluster/change/backup-schedule.ts";
 import { findBackupFile, readBackup } from "../../src/cluster/context/backups.ts";
 import type { CastleContext } from "../../src/cluster/context/context.ts";
+import { fetchSecrets } from "../../src/cluster/context/current-secrets.ts";
+import { awaitingLogin } from "../../src/cluster/context/secret-history.ts";
 import { openSecretStore } from "../../src/cluster/context/secret-store.ts";
+import { findPublicKey } from "../../src/cluster/context/sftp-login.ts";
 import { loadCastle } from "../../src/cluster/context/spec-file.ts";
 import { createProxmoxInfrastructure } from "../../src/cluster/infrastructure/proxmox.ts";
 import { known } from "../../src/spec/known.ts";
@@ -41,6 +45,49 @@ const plan = async () => {
 };
 const list = (env = {}) =>
   castle({ cwd: home, env: { HOME: home, ...env } }, "backup", "list", "--from", `${nas.url}/fort`);
+
+/** What castle up does before it changes anything. With `replies`, it has a terminal. */
+async function startUp(replies?: (() => Promise<boolean>)[], signal = context.signal) {
+  const shown: string[] = [];
+  const terminal = replies && {
+    tell: (text: string) => void shown.push(text),
+    ask: (question: string) => (shown.push(question), known(replies.shift())()),
+  };
+  const own = { ...context, ...terminal, signal, castle: { ...context.castle } };
+  awaitingLogin.add(own.castle);
+  await fetchSecrets(own);
+  const outcome = checkScheduleAccess(own).then(
+    () => "ready",
+    (error: CastleError) => `${error.message}\n${error.hint}`,
+  );
+  return { shown, outcome };
+}
+const [yes, no] = [async () => true, async () => false];
+const listWarnings = () => warnings.filter((one) => one.includes('"warning"'));
+const listKeys = (text = "") => text.match(/^restrict .*/gm) ?? [];
+
+/** The outcome and the warnings of a run without a terminal. */
+async function runScript() {
+  warnings = [];
+  return [await (await startUp()).outcome, ...listWarnings()];
+}
+
+async function createOwnKey() {
+  await mkdir(join(home, ".ssh"), { recursive: true });
+  const file = join(home, ".ssh/id_ed25519");
+  await execa(join(nas.programs, "ssh-keygen"), [
+    "-q",
+    "-t",
+    "ed25519",
+    "-N",
+    "",
+    "-C",
+    "me@laptop",
+    "-f",
+    file,
+  ]);
+  return `restrict ${(await readFile(`${file}.pub`, "utf8")).trim()}`;
+}
 
 async function install() {
   await nas.trust(home);
@@ -95,6 +142,79 @@ describe.skipIf(!canRunLab)("the login to a NAS", () => {
       .filter((one) => one.isFile())
       .map((one) => readFile(join(one.parentPath, one.name), "utf8"));
     expect([refusal, ...warnings, ...(await Promise.all(texts))].join()).not.toContain("PRIVATE KEY");
+  });
+
+  it("takes one run on a terminal, which shows the same key after Ctrl-C", async () => {
+    const own = await createOwnKey();
+    const interruption = new AbortController();
+    const first = await startUp([yes], interruption.signal);
+    await expect.poll(() => first.shown, { timeout: 30_000 }).toHaveLength(2);
+    interruption.abort();
+    expect(await first.outcome).not.toBe("ready");
+    expect(first.shown[0]).toMatch(/SHA256:.*ssh_host_ed25519_key.pub.*Trust this server/s);
+    expect(listKeys(first.shown[1])).toEqual([expect.stringMatching(/ castle-fort$/), own]);
+
+    const { shown, outcome } = await startUp([]);
+    await expect.poll(() => shown, { timeout: 30_000 }).toEqual([first.shown[1]]);
+    for (const line of listKeys(shown[0])) await nas.authorize(line);
+    expect([await outcome, listWarnings()]).toEqual(["ready", []]);
+  }, 120_000);
+
+  it("trusts no server without the owner's yes, and never one whose key has changed", async () => {
+    expect(await (await startUp([no])).outcome).toContain("is not in your known hosts");
+    await nas.trust(home);
+    await nas.reinstall();
+    const { shown, outcome } = await startUp([]);
+    expect([await outcome, shown]).toEqual([expect.stringContaining("has changed"), []]);
+  });
+
+  it("says each cause once without a terminal, and warns until the owner's key is accepted", async () => {
+    expect(await runScript()).toEqual([expect.stringContaining("is not in your known hosts")]);
+    await nas.trust(home);
+    const refused = await runScript();
+    expect(refused).toEqual([expect.stringContaining("refused castle's SSH key")]);
+    await nas.authorizePrinted(refused.join());
+    expect(await runScript()).toEqual([
+      "ready",
+      expect.stringMatching(/found no key.*ssh-keygen -t ed25519/),
+    ]);
+    await saveProtection(openSecretStore(context), await plan(), await setUp());
+    // As in a CI job.
+    expect(await runScript()).toEqual(["ready"]);
+    const own = await createOwnKey();
+    expect(await runScript()).toEqual(["ready", expect.stringContaining(own)]);
+    await nas.authorize(own);
+    expect(await runScript()).toEqual(["ready"]);
+  });
+
+  it("asks for the owner's key until it is accepted, or the owner goes on without it", async () => {
+    await nas.trust(home);
+    await nas.authorizePrinted(await readRefusal());
+    warnings = [];
+    expect([await (await startUp([no])).outcome, listWarnings()]).toEqual([
+      "ready",
+      [expect.stringContaining("found no key")],
+    ]);
+    warnings = [];
+    let own = "";
+    const { shown, outcome } = await startUp([
+      async () => ((own = await createOwnKey()), true),
+      async () => (await nas.authorize(own), true),
+    ]);
+    expect([await outcome, listKeys(shown[1]), listWarnings()]).toEqual(["ready", [own], []]);
+  });
+
+  it("is tested as the schedule's pod meets it", async () => {
+    const settings = await install();
+    const test = async (changes = {}) =>
+      testLocation(await openStorage(context, { ...settings, ...changes }), "fort", context.signal);
+    expect(await test()).toEqual({ state: "writable" });
+    expect(await readdir(join(nas.share, "fort"))).not.toContain("fort.write-test");
+    expect(await test({ place: nas.url.replace("/backups", "/other") })).toMatchObject({
+      message: expect.stringContaining("cannot be written: Permission denied"),
+    });
+    await nas.proxy.cut();
+    expect(await test()).toMatchObject({ message: expect.stringContaining("cannot be reached") });
   });
 
   it("accepts the hint's host key on a computer without ssh-keygen", async () => {
@@ -161,6 +281,11 @@ describe.skipIf(!canRunLab)("the login to a NAS", () => {
     await execa(join(nas.programs, "ssh-keygen"), ["-p", "-N", "passphrase", "-f", key]);
     expect((await list()).stderr).toContain("ssh-add");
     expect((await list(env)).stdout).toContain(BACKUP);
+    const [, blob] = (await readFile(`${key}.pub`, "utf8")).split(" ");
+    expect(await findPublicKey({ ...context, env: { HOME: home, ...env } })).toContain(blob);
+    expect(
+      await findPublicKey({ ...context, env: { HOME: home, SSH_AUTH_SOCK: join(home, "gone") } }),
+    ).toBeUndefined();
   });
 
   it("is not used while the folder that 0.5.0 made of the address has backups", async () => {

@@ -2,12 +2,17 @@ import { readFile } from "node:fs/promises";
 import { completeBackups } from "../backup/files/complete-backups.ts";
 import { parseSftpAddress } from "../backup/files/storage/sftp/address.ts";
 import { readPartlyDescribed } from "../backup/files/stored-backups.ts";
+import { locateUsualFolder } from "../context/backup-folder.ts";
+import { awaitingLogin } from "../context/secret-history.ts";
+import { proveSchedule } from "../backup/prove-schedule.ts";
+import { assertWritable } from "../backup/volumes/schedule/location-test.ts";
 import { addAccess, LOOK_DEADLINE_MS, openBackupStorage } from "../context/backups.ts";
 import type { CastleContext, SpecFile } from "../context/context.ts";
+import type { setUpNas } from "../context/nas-setup.ts";
 import { loadUserIdentity, openSecretStore } from "../context/secret-store.ts";
 import { parseSpecFile, readSpecText } from "../context/spec-file.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
+import { isFailure } from "../../support/errors/failure.ts";
 import { runStep, warnOnFailure } from "../../support/journal/step.ts";
 import { requireAgreement } from "../infrastructure/agreement.ts";
 import { installSchedule, planProtection, removeSchedule } from "../backup/install-schedule.ts";
@@ -41,15 +46,33 @@ import { isIdentityLasting, resolveRecipients } from "../context/recipients.ts";
 
 type ScheduleRun = Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal" | "confirm">;
 
+type SftpSetup = typeof setUpNas;
+
+const logInOnce: SftpSetup = async (...inputs) =>
+  (await import("../context/sftp-login.ts")).setUpSftp(...inputs);
+
 const STEP = { id: "backup-schedule", title: "Backup schedule" };
 const S3_TIMEOUT_MS = 10_000;
 const STALE_HINT =
   "the schedule was not changed; if this checkout is out of date, update it and run castle up";
 
-/** @throws CastleError backup/schedule */
+/**
+ * Checks the key of the schedule before `castle up` changes anything, and sets up the login to a NAS.
+ * @throws CastleError backup/schedule
+ */
 export async function checkScheduleAccess(context: CastleContext): Promise<ScheduleAccess | undefined> {
-  if (context.castle.backup.schedule === undefined) return undefined;
-  return resolveAccess(context, openSecretStore(context, context.report));
+  const { castle, report } = context;
+  const { schedule, to = "" } = castle.backup ?? {};
+  const logIn: SftpSetup = async (...inputs) => {
+    const access = await (await import("../context/nas-setup.ts")).setUpNas(...inputs);
+    awaitingLogin.delete(castle);
+    return access;
+  };
+  if (schedule !== undefined) return resolveAccess(context, openSecretStore(context, report), logIn);
+  // Only backups need this login, so the cluster comes up without it.
+  if (to.startsWith("sftp://") && locateUsualFolder(context).isRemote === true)
+    await warnOnFailure(report, logIn(context, openSecretStore(context, report), parseSftpAddress(to)));
+  return undefined;
 }
 
 /** For a dry run, which does not try a key, because that writes to the bucket. @throws CastleError backup/schedule */
@@ -134,6 +157,7 @@ async function updateSchedule(
       if (checked !== undefined) warnIfUnwatched(edited);
       return { detail: `"${backup.schedule}" UTC to ${backup.to}` };
     });
+    if (checked !== undefined) await proveSchedule(edited, api);
   });
 }
 
@@ -248,6 +272,7 @@ async function readAgain(context: CastleContext): Promise<SpecFile> {
 export async function resolveAccess(
   context: CastleContext,
   store: Pick<SecretStore, "get" | "put">,
+  logIn = logInOnce,
 ): Promise<ScheduleAccess> {
   const { to = "" } = context.castle.backup;
   const address = to.startsWith("sftp://") ? parseSftpAddress(to) : undefined;
@@ -258,7 +283,7 @@ export async function resolveAccess(
   try {
     if (address === undefined) return await readGivenAccess(context, s3);
     assertPodsReach(context, address.endpoint, "use an address that the nodes can reach in backup.to");
-    return await (await import("../context/sftp-login.ts")).setUpSftp(context, store, address);
+    return await logIn(context, store, address);
   } catch (cause) {
     if (!isFailure(cause)) throw cause;
     if (stored === undefined)
@@ -291,20 +316,11 @@ export async function readGivenAccess(
     );
   }
   assertPodsReach(context, endpoint);
-  const test = async () => {
-    await storage.list();
-    if (
-      stored?.endpoint === endpoint &&
-      stored.accessKey === accessKey &&
-      stored.secretKey === secretKey.reveal()
-    )
-      return;
-    const probe = `${context.castle.name}.write-test`;
-    await storage.write(probe, Buffer.from("castle\n"));
-    // A key that may not delete can still take backups.
-    await storage.remove(probe).catch(ignoreFailure);
-  };
-  await test().catch((error: unknown) => {
+  const isKnown =
+    stored?.endpoint === endpoint &&
+    stored.accessKey === accessKey &&
+    stored.secretKey === secretKey.reveal();
+  await (isKnown ? storage.list() : assertWritable(storage, context.castle.name)).catch((error: unknown) => {
     throw timeout.aborted
       ? scheduleError(`${endpoint} did not respond within ${S3_TIMEOUT_MS / 1000} s`)
       : error;

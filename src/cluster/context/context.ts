@@ -32,6 +32,8 @@ export interface HostContext {
   readonly sshKeys?: Partial<SshKeys>;
   /** Asks the user a yes-or-no question. Undefined without a terminal. */
   readonly ask?: ((question: string) => Promise<boolean>) | undefined;
+  /** Shows the user instructions that are no part of the result. Undefined without a terminal. */
+  readonly tell?: ((text: string) => void) | undefined;
   /** Receives each plan of a change; the last one belongs in the output. */
   readonly showPlan?: (plan: ShownPlan) => void;
   /** Receives the progress and the warnings of the command. */

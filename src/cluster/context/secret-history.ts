@@ -37,6 +37,8 @@ const [LIST_TIMEOUT_MS, FILE_TIMEOUT_MS] = [4_000, 30_000];
 /** Clusters whose backup location has timed out during this command. */
 const unreachable = new WeakMap<Castle, CastleError>();
 const warned = new WeakMap<Castle, Set<string>>();
+/** Clusters whose command is about to set up the login to their SFTP server, and will itself say why that fails. */
+export const awaitingLogin = new WeakSet<Castle>();
 
 /**
  * Returns the origin in the names of saved versions, such as "lab:fort". Versions from Infisical get another one,
@@ -171,6 +173,8 @@ export function warnOfHistory(
   error: unknown,
 ): void {
   if (!isFailure(error)) throw error;
+  const isAboutLogin = ["isRefused", "isUnreachable", "unknownHost"].some((key) => key in error.details);
+  if (isAboutLogin && awaitingLogin.has(castle)) return;
   const known = warned.get(castle) ?? new Set();
   if (known.has(description)) return;
   warned.set(castle, known.add(description));

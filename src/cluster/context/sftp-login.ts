@@ -7,7 +7,12 @@ import { ignoreFailure } from "../../support/errors/failure.ts";
 import { run } from "../../support/run.ts";
 import { Secret } from "../../support/secret.ts";
 import type { SftpAddress } from "../backup/files/storage/sftp/address.ts";
-import { generateKey, type SftpLogin } from "../backup/files/storage/sftp/connection.ts";
+import {
+  findAgentKey,
+  formatAuthorizedKey,
+  generateKey,
+  type SftpLogin,
+} from "../backup/files/storage/sftp/connection.ts";
 import { createSftpStorage } from "../backup/files/storage/sftp/sftp.ts";
 import { type SftpAccess, sshKeysShape } from "../backup/volumes/schedule/settings.ts";
 import type { CastleContext, HostContext } from "./context.ts";
@@ -27,16 +32,27 @@ export async function readSftpLogin(
     return readReplaceableRecord(context.urgentStore ?? openSecretStore(context), "backup-ssh", sshKeysShape);
   };
   const { privateKey, hostKeys } = context.sshKeys ?? (await readStored().catch(ignoreFailure)) ?? {};
+  return {
+    privateKey: privateKey === undefined ? undefined : new Secret(privateKey),
+    user: await readUserKeys(context),
+    hostKeys: await listTrusted(context, address, hostKeys?.[address.server]),
+  };
+}
+
+export async function readUserKeys(context: HostContext): Promise<NonNullable<SftpLogin["user"]>> {
   const files = ["id_ed25519", "id_ecdsa", "id_rsa"].map((name) => locateSshFile(context, name));
   const keys = await Promise.all(files.map((file) => readFile(file, "utf8").catch(() => [])));
   return {
-    privateKey: privateKey === undefined ? undefined : new Secret(privateKey),
-    user: {
-      keys: keys.flat().map((key) => new Secret(key)),
-      agent: context.env["SSH_AUTH_SOCK"] || undefined,
-    },
-    hostKeys: await listTrusted(context, address, hostKeys?.[address.server]),
+    keys: keys.flat().map((key) => new Secret(key)),
+    agent: context.env["SSH_AUTH_SOCK"] || undefined,
   };
+}
+
+/** The line for authorized_keys of the first of the user's keys that castle can log in with. */
+export async function findPublicKey(context: HostContext): Promise<string | undefined> {
+  const { keys, agent } = await readUserKeys(context);
+  const line = keys.map(formatAuthorizedKey).find((one) => one !== undefined);
+  return line ?? (agent === undefined ? undefined : findAgentKey(agent));
 }
 
 /** The pinned host key, and the user's known ones. A key that only the server has named would prove nothing. */
@@ -61,12 +77,14 @@ async function readPlainEntries(file: string, server: string): Promise<string> {
 
 /**
  * Creates castle's key on first use, pins the server's host key, and logs in with that key.
+ * @param confirmed a host key whose fingerprint the user has just confirmed
  * @throws CastleError backup/place, with the line for authorized_keys if the server refuses the key
  */
 export async function setUpSftp(
   context: CastleContext,
   store: Pick<SecretStore, "get" | "put">,
   address: SftpAddress,
+  confirmed?: string,
 ): Promise<SftpAccess> {
   const { castle, signal } = context;
   const { server, endpoint } = address;
@@ -76,7 +94,7 @@ export async function setUpSftp(
   let hostKey = pinned ?? "";
   const login = {
     privateKey: new Secret(privateKey),
-    hostKeys: await listTrusted(context, address, pinned),
+    hostKeys: await listTrusted(context, address, pinned ?? confirmed),
     onHostKey: (trusted: string) => (hostKey = trusted),
   };
   const storage = createSftpStorage({ address, signal, login: () => Promise.resolve(login) });

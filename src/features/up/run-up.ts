@@ -2,6 +2,7 @@ import type { Change, ChangeFlags, Reviewed } from "../../cluster/change/change.
 import { locateUsualFolder } from "../../cluster/context/backup-folder.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { ensurePrerequisites } from "../../cluster/context/prerequisites.ts";
+import { awaitingLogin } from "../../cluster/context/secret-history.ts";
 import { assertSecretsUsable } from "../../cluster/context/secret-store.ts";
 import { assertNoMistakes } from "../../cluster/context/validate-configs.ts";
 import { assertAbsentHaveJoined } from "../../cluster/infrastructure/physical/absent-nodes.ts";
@@ -39,6 +40,7 @@ export async function runUp(
   { yes = false, ...request }: Omit<UpRequest, "overwrite" | "dryRun">,
 ): Promise<CreatedCastle & { readonly recovery: readonly string[] }> {
   assertNoMistakes(context);
+  awaitingLogin.add(context.castle);
   const { created } = await runChangeWithUp(
     context,
     // A question is rare, so the plan is made only once, under the lock.

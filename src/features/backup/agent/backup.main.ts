@@ -9,7 +9,8 @@ import {
 } from "../../../cluster/backup/files/ping.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { StepEvent } from "../../../support/journal/step.ts";
-import { readSettings, takeScheduledBackup } from "../../../cluster/backup/scheduled-backup.ts";
+import { TEST_LOCATION, testLocation } from "../../../cluster/backup/volumes/schedule/location-test.ts";
+import { openStorage, readSettings, takeScheduledBackup } from "../../../cluster/backup/scheduled-backup.ts";
 import { Secret } from "../../../support/secret.ts";
 import {
   SETTINGS_FOLDER,
@@ -110,12 +111,21 @@ async function testReceivers(): Promise<void> {
   await writeFile(TERMINATION_LOG, JSON.stringify(deliveries));
 }
 
+async function writeToLocation(signal: AbortSignal): Promise<void> {
+  const settings = await readSettings(SETTINGS_FOLDER);
+  const storage = await openStorage({ folder: SETTINGS_FOLDER, now: () => new Date(), signal }, settings);
+  const result = await testLocation(storage, settings.manifest.castle, signal);
+  await writeFile(TERMINATION_LOG, JSON.stringify(result));
+}
+
 const stop = new AbortController();
 process.once("SIGTERM", () => stop.abort());
 if (process.argv.includes(TEST_PING)) {
   await ping((url) => probePing(url, stop.signal));
 } else if (process.argv.includes(TEST_RECEIVERS)) {
   await testReceivers();
+} else if (process.argv.includes(TEST_LOCATION)) {
+  await writeToLocation(stop.signal);
 } else {
   const backup = await backUp(stop.signal);
   if (backup !== undefined) {

@@ -1,7 +1,8 @@
 import { createHash } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { connect } from "node:net";
-import ssh2, { type AnyAuthMethod, type ServerHostKeyAlgorithm } from "ssh2";
+import ssh2, { type AnyAuthMethod, type ParsedKey, type ServerHostKeyAlgorithm } from "ssh2";
+import { z } from "zod";
 import { CastleError } from "../../../../../support/errors/castle-error.ts";
 import { interruptible } from "../../../../../support/interruptible.ts";
 import { Secret } from "../../../../../support/secret.ts";
@@ -36,6 +37,21 @@ const HOST_KEY_TYPES: readonly ServerHostKeyAlgorithm[] = [
   "rsa-sha2-256",
 ];
 
+const loginFailureShape = z.object({
+  isUnreachable: z.boolean().optional(),
+  isRefused: z.boolean().optional(),
+  /** If castle's key was refused: its line for authorized_keys. */
+  authorizedKey: z.string().optional(),
+  /** If no key of the server is known. Never set for one that has changed. */
+  unknownHost: z.object({ key: z.string(), fingerprint: z.string() }).optional(),
+});
+type LoginFailure = z.infer<typeof loginFailureShape>;
+
+/** Empty for any other error. */
+export function readLoginFailure(error: unknown): LoginFailure {
+  return loginFailureShape.safeParse(error instanceof CastleError ? error.details : {}).data ?? {};
+}
+
 export type SshConnection = Awaited<ReturnType<typeof connectSsh>>;
 
 /**
@@ -59,14 +75,21 @@ export async function connectSsh(server: SftpServer, idleTimeout?: number) {
   const ended = AbortSignal.any([closing.signal, signal]);
   let [pending, isReady] = [0, false];
   let timer: NodeJS.Timeout | undefined;
-  const fail = (problem: string) => {
+  const fail = (problem: string, details: LoginFailure = {}) => {
     const hint = "check that it is on and awake, and that SFTP is enabled; then run the command again";
     closing.abort(
-      new CastleError("backup/place", { message: `The SFTP server ${address.server} ${problem}`, hint }),
+      new CastleError("backup/place", {
+        message: `The SFTP server ${address.server} ${problem}`,
+        hint,
+        details,
+      }),
     );
   };
   const close = (reason = "the connection was closed") =>
-    fail(`${isReady ? "was disconnected" : "cannot be reached"}: ${reason}`);
+    fail(
+      `${isReady ? "was disconnected" : "cannot be reached"}: ${reason}`,
+      isReady ? {} : { isUnreachable: true },
+    );
   /** Counts requests (1) and responses (-1). A NAS whose disks hang still answers keepalive messages, so only these count. */
   const count = (change: 1 | -1) => {
     pending += change;
@@ -138,15 +161,38 @@ export function generateKey(comment: string): Secret {
   return ssh2.utils.parseKey(key) instanceof Error ? generateKey(comment) : new Secret(key);
 }
 
-function refusedError({ server, user }: SftpAddress, privateKey: Secret | undefined): CastleError {
+/** The line for authorized_keys. Undefined if the key needs a passphrase, or has an unknown type. */
+export function formatAuthorizedKey(privateKey: Secret | undefined): string | undefined {
   const key = ssh2.utils.parseKey(privateKey?.reveal() ?? "");
-  const lacksKey = key instanceof Error;
+  return key instanceof Error ? undefined : formatPublicKey(key);
+}
+
+/** The line of the first key that an SSH agent has. */
+export function findAgentKey(socket: string): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    new ssh2.OpenSSHAgent(socket).getIdentities((_, [key] = []) =>
+      resolve(
+        key === undefined || !(typeof key === "object" && "getPublicSSH" in key)
+          ? undefined
+          : formatPublicKey(key),
+      ),
+    );
+  });
+}
+
+function formatPublicKey(key: ParsedKey): string {
+  return `restrict ${key.type} ${key.getPublicSSH().toString("base64")} ${key.comment.replaceAll(/[^\w@.-]/g, "")}`.trim();
+}
+
+function refusedError({ server, user }: SftpAddress, privateKey: Secret | undefined): CastleError {
+  const authorizedKey = formatAuthorizedKey(privateKey);
+  const lacksKey = authorizedKey === undefined;
   return new CastleError("backup/place", {
     message: `The SFTP server ${server} refused ${lacksKey ? "your SSH keys" : "castle's SSH key"} for the account ${user}`,
     hint: lacksKey
       ? `add your public key to its authorized_keys; load a key that has a passphrase or another name than ~/.ssh/id_* with ssh-add. For a running cluster, castle backup creates a key`
-      : `add this line to its authorized_keys, then run the command again:\nrestrict ${key.type} ${key.getPublicSSH().toString("base64")} ${key.comment}`,
-    details: { isRefused: true, lacksKey },
+      : `add this line to its authorized_keys, then run the command again:\n${authorizedKey}`,
+    details: { isRefused: true, lacksKey, authorizedKey },
   });
 }
 
@@ -154,8 +200,10 @@ function untrustedError({ server }: SftpAddress, key: Buffer, isChanged: boolean
   const fingerprint = `SHA256:${createHash("sha256").update(key).digest("base64").replace(/=+$/, "")}`;
   // The server's text becomes part of a command.
   const type = /^[\w-]*/.exec(key.toString("latin1", 4, 4 + key.readUInt32BE()))?.[0];
+  const entry = `${type} ${key.toString("base64")}`;
   return new CastleError("backup/place", {
     message: `The SSH host key of ${server} ${isChanged ? "has changed, so this may be another server" : "is not in your known hosts"}. Its fingerprint is ${fingerprint}`,
-    hint: `if the server's own fingerprint is the same, trust it, then run the command again:\nmkdir -p ~/.ssh && echo '${server} ${type} ${key.toString("base64")}' >> ~/.ssh/known_hosts`,
+    hint: `if the server's own fingerprint is the same, trust it, then run the command again:\nmkdir -p ~/.ssh && echo '${server} ${entry}' >> ~/.ssh/known_hosts`,
+    details: isChanged ? {} : { unknownHost: { key: entry, fingerprint } },
   });
 }
