@@ -97,7 +97,12 @@ export async function castle(
 ) {
   return run(process.execPath, [program, ...args], {
     cwd: folder,
-    env: { ...env, CASTLE_LABS: join(folder, "labs"), XDG_CONFIG_HOME: join(folder, "config") },
+    env: {
+      ...env,
+      CASTLE_LABS: join(folder, "labs"),
+      XDG_CONFIG_HOME: join(folder, "config"),
+      XDG_DATA_HOME: join(folder, "data"),
+    },
     timeout,
     signal,
   });

@@ -13,9 +13,11 @@ const MOODS: Readonly<Record<ClaimState["protection"], Mood>> = {
 
 const rank = ({ protection }: ClaimState) => Object.keys(MOODS).indexOf(protection);
 
-function chooseMood({ protection, reason, finding }: ClaimState): Mood {
+function chooseMood({ protection, reason, finding, overdue }: ClaimState): Mood {
   if (finding !== undefined) return MOODS.unprotected;
-  return protection === "backed-up" && reason !== undefined ? "warning" : MOODS[protection];
+  return protection === "backed-up" && (reason !== undefined || overdue === true)
+    ? "warning"
+    : MOODS[protection];
 }
 
 interface ClaimsProps {

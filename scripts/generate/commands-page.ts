@@ -65,6 +65,7 @@ const GUIDES = new Map([
   ["castle backup verify", "../tasks/verify-backup.md"],
   ["castle backup prune", "../tasks/prune-backups.md"],
   ["castle backup pin", "../tasks/prune-backups.md"],
+  ["castle backup move", "../tasks/backup.md"],
   ["castle backup unpin", "../tasks/prune-backups.md"],
   ["castle backup files", "../tasks/backup-files.md"],
   ["castle backup extract", "../tasks/backup-files.md"],

@@ -117,7 +117,7 @@ type SecretStore =
 export type UpgradeCheck = { readonly url: string } | { readonly command: string };
 
 interface BackupSettings {
-  /** A folder, relative to the spec, or an s3:// or sftp:// address; absent: NAME.backups. */
+  /** A folder, relative to the spec, or an s3:// or sftp:// address; absent: the user's data folder. */
   readonly to?: string;
   /** Five cron fields or a macro such as `@daily`, in UTC; `to` is then S3. */
   readonly schedule?: string;
@@ -129,6 +129,8 @@ interface BackupSettings {
   /** For a Prometheus that castle does not manage. */
   readonly metrics?: boolean;
   readonly volumes: VolumeSelection & { readonly include: readonly string[] };
+  /** castle.yaml says at most which volumes to back up, so a backup is due only for data. */
+  readonly isSelectionOnly?: true;
   /** `backup: off`: data without a recent backup is no finding. Commands still take backups. */
   readonly isOff?: true;
   /** The age at which a backup is overdue. */

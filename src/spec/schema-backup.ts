@@ -19,7 +19,7 @@ function entries(pattern: string, expected: string) {
 
 const settings = section({
   to: text(/^(?:s3:\/\/[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](?:\/\S*)?|(?!s3:)\S.*)$/, placeExpected).describe(
-    "Where castle backup writes its files: a folder, relative to castle.yaml or starting with `~/`, s3://BUCKET/PREFIX, or sftp://USER@HOST/PATH. Default: NAME.backups.",
+    "Where castle backup writes its files: a folder, relative to castle.yaml or starting with `~/`, s3://BUCKET/PREFIX, or sftp://USER@HOST/PATH. Default: `~/.local/share/castle/backups/NAME`.",
   ),
   schedule: text(/\S/, 'a cron schedule in quotes, such as "0 3 * * *"').describe(
     'When the cluster backs itself up, as a cron schedule in UTC such as `"0 3 * * *"`; needs S3 or SFTP. Default: never.',

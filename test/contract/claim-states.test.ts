@@ -10,9 +10,10 @@ import { formatClaims } from "../../src/cli/commands/adopt.run.ts";
 import { documents } from "../../src/cli/documents.ts";
 import { withKubernetesApi } from "../../src/cluster/context/access.ts";
 import { openBackupStorage } from "../../src/cluster/context/backups.ts";
-import { examineCastle, examineData, openStatusSources } from "../../src/features/status/examination.ts";
+import { examineData } from "../../src/features/status/examine-data.ts";
+import { examineCastle, openStatusSources } from "../../src/features/status/examination.ts";
 import { loadCastle } from "../../src/cluster/context/spec-file.ts";
-import { describeHold } from "../../src/features/doctor/checks/volumes.ts";
+import { describeHold } from "../../src/features/doctor/checks/volume-holds.ts";
 import { ON_NODE, ON_SHARE, type StubClaim, serveClaims } from "../fixtures/claims.ts";
 import { fakeTerminal, castle as runCastle } from "../fixtures/cli-context.ts";
 import { AT, healthyExamination } from "../fixtures/examination/healthy.ts";
@@ -49,7 +50,7 @@ async function prepare(claims: readonly StubClaim[], section?: string) {
   );
   vi.mocked(examineCastle).mockImplementation(async () => ({
     ...healthy,
-    castle: { ...healthy.castle, ...(backup && { backup }) },
+    castle: { ...healthy.castle, backup },
     ...(await examineData(context, { ...context, kubeconfig: server.kubeconfig, thorough: true })),
   }));
   const addBackup = async (hours: number, level?: Proof["level"], volumes?: Partial<BackupVolumes>) => {
@@ -82,37 +83,39 @@ async function prepare(claims: readonly StubClaim[], section?: string) {
   return { server, addBackup, expectOutput, ask };
 }
 
-it("is healthy after init, and a file share becomes a finding with the first backup", async () => {
+it("reports a claim until it has a backup, and a file share until the owner decides", async () => {
   const { addBackup, expectOutput } = await prepare([DATA, FILMS]);
-  await expectOutput(
-    "health",
-    0,
-    "shop/data (not backed up yet)",
-    "media/films (not protected: it is a file share",
-  );
+  await expectOutput("health", 3, /Volume shop\/data: has no backup\n +→ castle backup/);
   await addBackup(3);
   await expectOutput("health", 3, /Volume media\/films: not protected.*\n.*backup.volumes.exclude/);
 });
 
-it("expects no regular backups from the section that init writes", async () => {
-  const { addBackup, expectOutput } = await prepare([DATA]);
+it("expects a recent backup without a backup section", async () => {
+  const { addBackup, expectOutput } = await prepare([DATA], "");
   await addBackup(100);
-  await expectOutput("health", 0, "✓ Every claim");
+  await expectOutput("health", 3, "has no backup from the last 26 hours");
   await expectOutput("volumes", 0, "backed up 4 days ago, not verified");
+  await addBackup(3);
+  await expectOutput("health", 0, "✓ All data");
 });
 
-it.each(["backup: {}", "backup: { maxAgeHours: 26, volumes: {} }"])(
-  "expects backups with %s",
+it.each(["backup: off", "backup: false", "backup: { volumes: { exclude: [shop/*] } }"])(
+  "expects no backup with %s",
   async (section) => {
-    const { expectOutput } = await prepare([DATA], section);
-    await expectOutput("health", 3, "has no backup of this cluster", "Volume shop/data: not protected");
+    await (await prepare([DATA], section)).expectOutput("health", 0);
   },
 );
 
-it("names an unprotected claim without a backup section, even if it has an earlier copy", async () => {
-  const { addBackup, expectOutput } = await prepare([DATA], "");
+it("expects a backup of a cluster without claims only if castle.yaml asks for one", async () => {
+  await (await prepare([], "")).expectOutput("health", 0);
+  const { expectOutput } = await prepare([], "backup: { maxAgeHours: 26 }");
+  await expectOutput("health", 3, "has no backup of this cluster");
+});
+
+it("names a claim that include leaves out, even if it has an earlier copy", async () => {
+  const { addBackup, expectOutput } = await prepare([DATA], "backup: { volumes: { include: [wiki/*] } }");
   await addBackup(3);
-  await expectOutput("health", 0, "shop/data (not protected");
+  await expectOutput("health", 3, "Volume shop/data: not protected");
   await expectOutput("volumes", 0, /local-path +not protected/, "backup.volumes.include");
 });
 
@@ -124,7 +127,13 @@ it("shows each claim's state, and what the verified backup lacks", async () => {
   ];
   const { addBackup, expectOutput } = await prepare([DATA, FILMS, ...more], DECIDED);
   await addBackup(3, "data", { held: [{ ...HELD, covers: ["shop/replica"] }] });
-  await expectOutput("health", 0, "lacks the data of media/films, wiki/new;", "started no cluster");
+  await expectOutput(
+    "health",
+    3,
+    "wiki/new: has no backup",
+    "lacks the data of media/films, wiki/new;",
+    "started no cluster",
+  );
   await expectOutput(
     "volumes",
     0,
@@ -184,11 +193,12 @@ it("does not call a claim backed up that was created again, or whose snapshot is
 it("does not take unreadable backups or claims for none", async () => {
   const withoutPlace = await prepare([DATA], DECIDED.replace("keep: 9", "to: castle.yaml"));
   await withoutPlace.expectOutput("volumes", 0, "unknown: the backups cannot be listed");
+  await withoutPlace.expectOutput("health", 3, "? All data");
   const { addBackup, expectOutput, server } = await prepare([DATA], DECIDED);
   await writeFile(volumesFileName(await addBackup(3, "cluster")), "{");
   await expectOutput("volumes", 0, "unknown: the newest backup's list");
   server.close();
-  await expectOutput("health", 3, "? Every claim", "? No volume waits");
+  await expectOutput("health", 3, "? All data", "? No volume waits");
 });
 
 it("reports a hold once, with its command", async () => {

@@ -1,4 +1,4 @@
-import { mkdir, rm } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
 import { backupFileName } from "../../src/cluster/backup/files/file-name.ts";
@@ -118,7 +118,6 @@ async function prepareCastle() {
   const prepared = prepare({ "castle.yaml": SPEC });
   const context = await loadCastle(prepared.context, "castle.yaml");
   await openSecretStore(context).put({ kubeconfig: server.kubeconfig });
-  await mkdir(join(prepared.cwd, "home.backups"));
   await addBackups(openBackupStorage(context), context.now());
   return prepared;
 }

@@ -112,6 +112,7 @@ export class CastleCommand {
     return {
       CASTLE_LABS: this.#states,
       XDG_CONFIG_HOME: join(this.folder, "config"),
+      XDG_DATA_HOME: join(this.folder, "data"),
       XDG_STATE_HOME: join(this.folder, "state"),
       ...(isCi(process.env) && { CI: "false" }),
       ...this.env,

@@ -12,7 +12,7 @@ import { canRunLab } from "../fixtures/parts.ts";
 import { startS3Server } from "../fixtures/s3-server.ts";
 
 const NAME = "t-restic";
-const REPOSITORY = `${NAME}.backups/${NAME}.volumes`;
+const REPOSITORY = `data/castle/backups/${NAME}/${NAME}.volumes`;
 const RESTORE = ["volumes", "restore", CLAIM, "--yes"];
 
 describe.skipIf(!canRunLab)("the volume of a database", () => {

@@ -2,6 +2,7 @@ import { listClaims } from "../../cluster/backup/files/claims.ts";
 import { findLevel } from "../../cluster/backup/files/stored-backups.ts";
 import { summarizeVolumes } from "../../cluster/backup/volumes/write-backup.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
+import { offerBackupMove } from "../../cluster/context/move-backups.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import {
   backUp,
@@ -53,6 +54,7 @@ export const backupCastle = createClusterCommand(async (context, flags: CreateFl
       hint: "castle backup verify --new --no-lab",
     });
   }
+  if (!flags.dryRun && flags.to === undefined) await offerBackupMove(context);
   return createBackup(context, flags, { verifies: flags.prove });
 });
 

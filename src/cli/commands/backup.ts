@@ -38,7 +38,7 @@ const commonFlags = { ...clusterFlags, ...installToolsFlag, ...machineTimeoutFla
 const createCommand = defineCommand({
   brief: "Create an encrypted backup of etcd, volumes and secrets",
   fullDescription:
-    "Takes a snapshot from the most up-to-date etcd member and checks its hash. Writes it to one file, together with the secrets, castle.yaml and all versions, encrypted for your age identity. Volumes are stored in a restic repository next to that file.\n\nPLACE is a folder, or an s3:// or sftp:// address. It defaults to backup.to in castle.yaml, or else NAME.backups next to castle.yaml. --keep and --keep-days delete older backups, but only this cluster's own, and never the newest one or the newest verified one.\n\nExit code 3 if a volume could not be read.",
+    "Takes a snapshot from the most up-to-date etcd member and checks its hash. Writes it to one file, together with the secrets, castle.yaml and all versions, encrypted for your age identity. Volumes are stored in a restic repository next to that file.\n\nPLACE is a folder, or an s3:// or sftp:// address. It defaults to backup.to in castle.yaml, or else ~/.local/share/castle/backups/NAME. --keep and --keep-days delete older backups, but only this cluster's own, and never the newest one or the newest verified one.\n\nExit code 3 if a volume could not be read.",
   flags: {
     ...commonFlags,
     to: placeFlag("Location of the backup: a folder, or an s3:// or sftp:// address"),
@@ -97,6 +97,14 @@ const pruneCommand = defineCommand({
   loader: async () => (await import("./backup-retention.run.ts")).runPrune,
 });
 
+const moveCommand = defineCommand({
+  brief: "Move the backups out of the checkout",
+  fullDescription:
+    "Moves the folder NAME.backups from next to castle.yaml, where git clean deletes it, to ~/.local/share/castle/backups/NAME. Does nothing if castle.yaml has backup.to. After an interruption, run it again.",
+  flags: { ...clusterFlags, ...dryRunFlag },
+  loader: async () => (await import("./backup-move.run.ts")).runMove,
+});
+
 function buildPinCommand(isPinned: boolean, brief: string, fullDescription: string) {
   return defineCommand({
     brief,
@@ -145,6 +153,7 @@ export const backupRoutes = defineRoutes({
     files: filesCommand,
     extract: extractCommand,
     prune: pruneCommand,
+    move: moveCommand,
     pin: buildPinCommand(
       true,
       "Keep a backup permanently",

@@ -1,3 +1,4 @@
+import { offerBackupMove } from "../../cluster/context/move-backups.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
 import { listPhysical } from "../../spec/metal.ts";
@@ -9,6 +10,7 @@ import type { DownFlags } from "./down.ts";
 
 export const deleteCastle = createClusterCommand(async (context, flags: DownFlags) => {
   const { castle } = context;
+  if (!flags.dryRun && !flags.yes) await offerBackupMove(context);
   const outcome = await runDown(context, flags);
   const { state, machines, extraDisks, keptDisks, deletedDisks } = outcome;
   const keptMachines = listPhysical(castle).map(({ name }) => name);

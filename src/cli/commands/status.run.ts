@@ -43,6 +43,7 @@ export function statusText(
     kubernetes,
     podNetwork,
     platform,
+    data,
     warnings = [],
   }: CastleStatus,
   width?: number,
@@ -74,11 +75,20 @@ export function statusText(
       ? []
       : [`  Pod network: ${podNetwork.ready} of ${podNetwork.wanted} agents are ready`]),
     ...(platform === undefined ? [] : platformSummary(platform)),
+    ...(data === undefined ? [] : describeData(data)),
     "",
     formatTable([HEADER.filter((title) => hasPools || title !== "POOL"), ...rows], width),
     ...(platform === undefined ? [] : ["", platformTables(platform, width)]),
     ...formatWarnings(warnings),
   ].join("\n");
+}
+
+function describeData({ findings, unknown }: NonNullable<CastleStatus["data"]>): readonly string[] {
+  if (unknown !== undefined) return [`  Backups: unknown, ${unknown}`];
+  return findings.flatMap(({ object, message, fix }) => [
+    `  ${object}: ${message}`,
+    ...(fix === undefined ? [] : [`    → ${fix}`]),
+  ]);
 }
 
 function formatAbsent(node: string, unknown: readonly string[] = []): string {

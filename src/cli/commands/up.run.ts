@@ -1,3 +1,4 @@
+import { offerBackupMove } from "../../cluster/context/move-backups.ts";
 import { formatRecoveryList } from "../../cluster/context/recovery-list.ts";
 import { ingressAddress } from "../../manifests/platform/pool.ts";
 import { apiAddress } from "../../spec/control-planes.ts";
@@ -11,6 +12,7 @@ import { createClusterCommand } from "../cluster-command.ts";
 
 export const createCastle = createClusterCommand(async (context, flags: UpFlags) => {
   if (flags.dryRun) return (await import("./plan.run.ts")).describePlan(context, flags);
+  if (!flags.yes) await offerBackupMove(context);
   const { recovery, ...created } = await runUp(context, flags);
   return formatUpResult(context.castle, created, recovery);
 });

@@ -26,7 +26,7 @@ function formatProtection({ protection, reason, ...row }: Row, now: Date): strin
   );
 }
 
-function formatListing({ castle, volumes, disks }: Listing, now: Date): string {
+function formatListing({ castle, volumes, hostFolders, disks }: Listing, now: Date): string {
   const rows = volumes.map((row) => [
     row.claim,
     row.node ?? "-",
@@ -36,11 +36,20 @@ function formatListing({ castle, volumes, disks }: Listing, now: Date): string {
     row.storageClass || "-",
     formatProtection(row, now),
   ]);
+  const folderRows = hostFolders.map(({ workload, node = "-", path, excluded }) => [
+    workload,
+    node,
+    path,
+    excluded ? "excluded" : "not protected",
+  ]);
   return [
     rows.length === 0
       ? `Cluster ${castle} has no volumes. Add one: castle app add NAME --image REF --volume PATH:SIZE`
       : formatTable([["CLAIM", "NODE", "STATE", "USED", "REQUESTED", "CLASS", "BACKUP"], ...rows]),
     "",
+    ...(folderRows.length === 0
+      ? []
+      : [formatTable([["WORKLOAD", "NODE", "HOSTPATH", "BACKUP"], ...folderRows]), ""]),
     ...disks.map(
       ({ node, sizeBytes, freeBytes }) =>
         `${node}: ${formatBytes(freeBytes)} of ${formatBytes(sizeBytes)} free`,

@@ -15,7 +15,7 @@ const name = argument("NAME", "NAMESPACE/CLAIM, or CLAIM if that is unique");
 const listCommand = defineCommand({
   brief: "List the volumes with their node, size and backup state",
   fullDescription:
-    "Lists the claims of every storage class, and data on the data disks that has no claim. Exit code 3 if a disk cannot be read, data is missing or on two nodes, or a move or restore is unfinished.",
+    "Lists the claims of every storage class, data on the data disks that has no claim, and hostPath folders with data. Exit code 3 if a disk cannot be read, data is missing or on two nodes, or a move or restore is unfinished.",
   flags: clusterFlags,
   loader: async () => (await import("./volumes-list.run.ts")).showVolumes,
 });

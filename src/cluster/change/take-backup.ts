@@ -3,11 +3,7 @@ import { sendPing, warnOfPing } from "../backup/files/ping.ts";
 import type { Retention } from "../backup/files/retention.ts";
 import type { BackupStorage } from "../backup/files/storage/storage.ts";
 import type { SecretStore } from "../../clients/secrets/store.ts";
-import {
-  assertAccepted,
-  describeUsualPlace,
-  locateUsualFolder,
-} from "../context/backup-folder.ts";
+import { assertAccepted, describeUsualPlace, locateUsualFolder } from "../context/backup-folder.ts";
 import { type BackupLocation, openBackupStorage } from "../context/backups.ts";
 import type { CastleContext } from "../context/context.ts";
 import { requireInfrastructure } from "../context/infrastructure.ts";
@@ -23,7 +19,6 @@ import {
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { expandValues } from "../../spec/locked-files.ts";
-import { ignoreInGit } from "../../support/git-ignore.ts";
 import { checkSecrets } from "../context/current-secrets.ts";
 import { recordRecipient, resolveRecipients } from "../context/recipients.ts";
 import { formatRecoveryList, takeRecoveryList } from "../context/recovery-list.ts";
@@ -67,7 +62,6 @@ export async function takeBackup(
     signal,
   });
   warnOfUntested(context, created.versions);
-  if (isUsual && castle.backup.to === undefined) await ignoreInGit(storage.description);
   // The key that opens the file is a recipient anyway, so a backup does not write to the checkout for that.
   await (openStoreFile(context)?.archive() ?? recordRecipient(context, store, true));
   const recovery = formatRecoveryList(await takeRecoveryList(context, storage.description));

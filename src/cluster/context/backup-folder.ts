@@ -5,7 +5,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { withoutCredentials } from "../../spec/problem.ts";
 import { SFTP_ADDRESS } from "../../spec/schema-backup.ts";
 import { quoteForShell } from "../../support/quote.ts";
-import type { CastleContext, HostContext } from "./context.ts";
+import { type CastleContext, type HostContext, resolvePaths } from "./context.ts";
 
 const HOME = /^~(?=\/|$)/;
 const MOUNT =
@@ -53,10 +53,28 @@ export function locateFolder({ env }: Pick<HostContext, "env">, place: string, b
   return { path, problem: { message: `${subject} ${cause}`, hint }, isRefused: true };
 }
 
+type ClusterFiles = Pick<CastleContext, "castle" | "env" | "executable" | "folder">;
+
 /** The folder of `backup.to`, or its default. */
-export function locateUsualFolder(context: Pick<CastleContext, "castle" | "env" | "folder">): BackupFolder {
-  const { backup, name } = context.castle;
-  return locateFolder(context, backup.to ?? `${name}.backups`, context.folder);
+export function locateUsualFolder(context: ClusterFiles): BackupFolder {
+  const { to } = context.castle.backup;
+  if (to !== undefined) return locateFolder(context, to, context.folder);
+  const [path, standard] = [findCheckoutFolder(context), locateDataFolder(context)];
+  if (path === undefined) return { path: standard };
+  const unused = hasBackups(standard) ? `. Those in ${standard} are not used` : "";
+  const message = `The backups are in ${path}, where git clean deletes them${unused}`;
+  return { path, problem: { message, hint: "castle backup move" } };
+}
+
+/** The default location. Every clone finds it, and clusters with the same name share it. */
+export function locateDataFolder(context: ClusterFiles): string {
+  return join(resolvePaths(context).backups, context.castle.name);
+}
+
+/** NAME.backups next to castle.yaml, which takes the place of the default location for as long as it has backups. */
+export function findCheckoutFolder({ castle, folder }: ClusterFiles): string | undefined {
+  const path = join(folder, `${castle.name}.backups`);
+  return castle.backup.to === undefined && hasBackups(path) ? path : undefined;
 }
 
 /** Returns the location of castle.yaml without opening it, so that no key is needed. */

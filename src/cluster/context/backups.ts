@@ -36,7 +36,7 @@ import type { ClaimState } from "../volumes/documents.ts";
 export const LOOK_DEADLINE_MS = 4_000;
 
 /**
- * The given place, else that of the spec, else NAME.backups next to the spec.
+ * The given place, else that of the spec, else the default one.
  * @param deadline milliseconds for each request; without one, a busy server gets a minute
  * @throws CastleError backup/place
  */
@@ -280,7 +280,7 @@ export async function prepareSearch(context: CastleContext) {
   return { reader, now: context.now(), select };
 }
 
-type BackupListing =
+export type BackupListing =
   | (NewestBackups & { readonly place: string; readonly copies: readonly StoredCopy[] })
   | { readonly unreachable: string };
 

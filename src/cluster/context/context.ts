@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { homedir } from "node:os";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import type { Report } from "../../support/journal/step.ts";
 import { type LabFolders, labFolders } from "../../lab/folders.ts";
 import type { ShownPlan } from "../infrastructure/effects.ts";
@@ -71,6 +71,8 @@ export function resolvePaths({ env, executable }: Pick<HostContext, "env" | "exe
     labs: env["CASTLE_LABS"] ?? join(state, "labs"),
     /** One folder for each cluster name, with all versions of its secret store. */
     secrets: join(state, "secrets"),
+    /** One folder for each cluster name: the location of its backups, unless castle.yaml has `backup.to`. */
+    backups: resolve(home, env["XDG_DATA_HOME"] || join(".local", "share"), "castle", "backups"),
     /** The age identity that decrypts secrets. */
     identity: join(env["XDG_CONFIG_HOME"] ?? join(home, ".config"), "castle", "identity"),
     /** castle's own installation: `parts/` with the pinned modules is in it. */

@@ -34,9 +34,11 @@ export async function listDurable(context: CastleContext, version: Version): Pro
   const files = history && (await listVersionFiles(history).catch(ignoreFailure));
   if (history === undefined || files === undefined) return local;
   if (locateUsualFolder(context).isRemote === true) return [...local, history];
-  // A CI job may have created the folder on its own disk, so it counts only if it is outside the checkout and has
-  // backups.
-  const isOutside = relative(folder, locateUsualFolder(context).path).split(sep)[0] === "..";
+  // A CI job may have created the folder on its own disk, so it counts only if castle.yaml names it, and it is
+  // outside the checkout and has backups.
+  const isOutside =
+    castle.backup.to !== undefined &&
+    relative(folder, locateUsualFolder(context).path).split(sep)[0] === "..";
   const isLasting = isOutside && (await readBackups(openBackupStorage(context), castle.name, 0)).length > 0;
   return isLasting ? [...local, history] : local;
 }

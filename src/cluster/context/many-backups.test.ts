@@ -10,7 +10,7 @@ import { recallVolumes } from "../change/volume-record.ts";
 import { deriveRecipient, generateKey } from "../../clients/secrets/age.ts";
 import { writeBackup } from "../backup/volumes/write-backup.ts";
 import { findBackup, listWithinTimeout, openBackupStorage } from "./backups.ts";
-import { examineData } from "../../features/status/examination.ts";
+import { examineData } from "../../features/status/examine-data.ts";
 
 beforeEach(createRoot);
 

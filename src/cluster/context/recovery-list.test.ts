@@ -29,9 +29,12 @@ it("the list names the backups' default folder, and is shown once more by the fi
   await computer.put(FIRST);
   const context = await computer.load();
   expect(await takeRecoveryList(context)).toEqual(
-    [await deriveRecipient(key), "castle.yaml", "fort.secrets.age", join(computer.cwd, "fort.backups")].map(
-      (item) => expect.stringContaining(item),
-    ),
+    [
+      await deriveRecipient(key),
+      "castle.yaml",
+      "fort.secrets.age",
+      join(computer.home, ".local/share/castle/backups/fort"),
+    ].map((item) => expect.stringContaining(item)),
   );
   expect(await takeRecoveryList(context)).toEqual([]);
   expect((await takeRecoveryList(context, "/mnt/monday")).at(-1)).toBe("the backups in /mnt/monday");

@@ -18,7 +18,7 @@ import { writeFileAtomic } from "../../support/write-file.ts";
 export async function takeRecoveryList(context: CastleContext, written?: string): Promise<readonly string[]> {
   const { castle, folder, path } = context;
   const { backup, files, name, secrets } = castle;
-  if (getLab(castle) !== undefined && (backup.to ?? written) === undefined) return [];
+  if (getLab(castle) !== undefined && backup.isSelectionOnly === true && written === undefined) return [];
   const items = [
     ...(await listIdentities(context)),
     `${basename(path)}${(files?.size ?? 0) > 0 ? " and the files that it refers to" : ""}`,

@@ -1,4 +1,3 @@
-import { join } from "node:path";
 import { isLab, nameHypervisor } from "../backup/files/origin.ts";
 import { createFolderStorage } from "../backup/files/storage/folder.ts";
 import type { BackupStorage } from "../backup/files/storage/storage.ts";
@@ -63,11 +62,11 @@ export async function openBackupHistory(
   version: Version,
   place?: string,
 ): Promise<History | undefined> {
-  const { castle, folder } = context;
-  const usual = join(folder, `${castle.name}.backups`);
+  const { castle } = context;
+  const { path: usual, isRefused } = locateUsualFolder(context);
   const location = place ?? castle.backup.to ?? ((await exists(usual)) ? usual : undefined);
   if (location === undefined) return undefined;
-  if (place === undefined && locateUsualFolder(context).isRefused === true) return undefined;
+  if (place === undefined && isRefused === true) return undefined;
   const { addStoredAccess, openBackupStorage } = await import("./backups.ts");
   // The store may be in the middle of the write that saves this version.
   const sshKeys =

@@ -38,6 +38,8 @@ export function homeOf(specFolder: string, name: string) {
     ledger: join(folder, "ledger.json"),
     /** Where the persistent volumes were when the API last responded. */
     volumes: join(folder, "volumes.json"),
+    /** NAME.backups, while it is deleted after a move to another file system. */
+    movedBackups: join(folder, "moved-backups"),
     /** Encrypted: the last known content of a remote secret store. */
     secretsCopy: join(folder, "secrets-copy.age"),
     /** Encrypted: secrets that the remote store does not have yet. */

@@ -9,6 +9,7 @@ export const claimState = z.object({
     .enum(["backed-up", "selected", "excluded", "unprotected", "unknown"])
     .describe("selected: the next backup copies it, but none has it yet"),
   reason: z.string().optional(),
+  overdue: z.literal(true).optional().describe("It needs a recent backup, and has none"),
   finding: z
     .object({ message: z.string(), hint: z.string() })
     .optional()

@@ -146,6 +146,14 @@ export const backupDocuments = {
       skipped: z.array(path).describe("Devices and pipes"),
     })
     .describe("castle backup extract"),
+  BackupsMoved: z
+    .object({
+      castle: z.string(),
+      place,
+      from: z.string().optional().describe("The former folder; absent if there is nothing to move"),
+      dryRun: z.boolean(),
+    })
+    .describe("castle backup move"),
   BackupPinned: z
     .object({ castle: z.string(), place, name, pinned: z.boolean() })
     .describe("castle backup pin and backup unpin"),

@@ -114,7 +114,7 @@ function describeBackups(examination: Examination): DashboardBackups {
     place,
     proved,
     newest: newest.toISOString(),
-    late: hours >= castle.backup.maxAgeHours,
+    late: castle.backup.isSelectionOnly !== true && hours >= castle.backup.maxAgeHours,
     drill: backups.drill && {
       passed: backups.drill.passed,
       summary: backupAge.describe?.(examination) ?? "",

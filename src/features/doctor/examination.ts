@@ -2,6 +2,7 @@ import type { MachineProblem } from "../../clients/machines/plan.ts";
 import type { BackupsExamination } from "../../cluster/backup/files/examination.ts";
 import type { Maintenance } from "../../spec/maintenance.ts";
 import type { ScheduleStatus } from "../../cluster/backup/volumes/schedule/status.ts";
+import type { HostFolder } from "../../cluster/volumes/host-folders.ts";
 import type { Hold } from "../../cluster/backup/volumes/holds.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import type { EtcdMember, EtcdStatus } from "../../clients/talos/etcd.ts";
@@ -43,7 +44,11 @@ export interface Examination {
   readonly hangingApiServers: readonly string[];
   /** Absent, like `backups`, if the caller only waits for the cluster. */
   readonly volumes?:
-    | { readonly claims: readonly ClaimState[]; readonly holds: readonly Hold[] }
+    | {
+        readonly claims: readonly ClaimState[];
+        readonly holds: readonly Hold[];
+        readonly hostFolders: readonly HostFolder[];
+      }
     | { readonly unreachable: string };
   readonly backups?: BackupsExamination | undefined;
   /** Undefined without a schedule or its CronJob. */

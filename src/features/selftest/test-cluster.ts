@@ -53,6 +53,7 @@ export class TestCluster {
       CASTLE_AGE_IDENTITY: undefined,
       CASTLE_LABS: resolvePaths(host).labs,
       XDG_CONFIG_HOME: folder,
+      XDG_DATA_HOME: folder,
       XDG_STATE_HOME: folder,
     };
     const own = { ...host, cwd: folder, env, isTemporary: true };

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { platformStatus } from "../../cluster/platform/documents.ts";
+import { finding } from "../../manifests/read/documents.ts";
 import { type Infer, pool, role } from "../../support/documents.ts";
 
 export const hostsInMaintenance = z
@@ -61,6 +62,12 @@ export const statusDocuments = {
         .optional()
         .describe("The agents of a CNI other than flannel. Nodes stay Ready without them"),
       platform: platformStatus.optional().describe("With gitops, if the API responds"),
+      data: z
+        .object({ findings: z.array(finding), unknown: z.string().optional() })
+        .optional()
+        .describe(
+          "Data that backups do not protect, or why that is unknown. Absent if there is no such problem",
+        ),
       warnings: z
         .array(z.object({ message: z.string(), hint: z.string() }))
         .optional()

@@ -1,5 +1,4 @@
 import { type Examination, runningVersions } from "../doctor/examination.ts";
-import { examineClaims } from "../doctor/examine/examine.ts";
 import { selectObjects } from "../../manifests/read/objects/live-objects.ts";
 import type { PowerStates } from "../doctor/powered-off.ts";
 import { Nodes } from "../../clients/kubernetes/model/core.ts";
@@ -17,8 +16,8 @@ import type { Maintenance } from "../../spec/maintenance.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { readCredentials } from "../../clients/talos/talosconfig.ts";
-import { findClaimState } from "../../cluster/backup/volumes/claim-states.ts";
-import { addStoredAccess, listWithinTimeout, summarizeBackups } from "../../cluster/context/backups.ts";
+import { examineData } from "./examine-data.ts";
+import { addStoredAccess } from "../../cluster/context/backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
 import { openSecretStore } from "../../cluster/context/secret-store.ts";
@@ -26,8 +25,6 @@ import { warnOfUntested } from "../../cluster/context/untested-warning.ts";
 
 const POWER_TIMEOUT_MS = 1_000;
 const HOSTS_TIMEOUT_MS = 5_000;
-/** The number of newest backups whose lists of volumes are read. */
-const DETAILED_BACKUPS = 3;
 
 /** Opens what is needed to read a cluster's state: the running infrastructure and the stored credentials. */
 export async function openStatusSources(context: CastleContext): Promise<StatusSources> {
@@ -95,28 +92,6 @@ export async function examineCastle(
   } finally {
     clients?.close();
   }
-}
-
-/** Compares the cluster's claims with its backups. */
-export async function examineData(
-  context: CastleContext,
-  probes: Parameters<typeof examineClaims>[0],
-): Promise<Pick<Examination, "backups" | "volumes">> {
-  const [listing, found] = await Promise.all([
-    listWithinTimeout(context, DETAILED_BACKUPS, { forClaims: true }),
-    examineClaims(probes),
-  ]);
-  if ("unreachable" in found) return { backups: summarizeBackups(listing, []), volumes: found };
-  const claims = found.claims.map((claim) => {
-    if ("unreachable" in listing) return findClaimState(claim, undefined);
-    const state = findClaimState(claim, listing.backups, listing.copies);
-    // Also a new claim may be in an older backup, if it was deleted and created again.
-    if (state.protection !== "selected" || state.backup !== undefined || listing.unreadBefore === undefined)
-      return state;
-    const unread = "none of the newest backups has it; castle volumes looks at all";
-    return { ...state, reason: state.reason === undefined ? unread : `${state.reason}; ${unread}` };
-  });
-  return { backups: summarizeBackups(listing, claims), volumes: { claims, holds: found.holds } };
 }
 
 async function askHypervisor<T>(

@@ -1,5 +1,9 @@
 import { openStatusSources } from "./examination.ts";
-import { readCastleStatus } from "./status.ts";
+import { examineClaimedData } from "./examine-data.ts";
+import { readCastleStatus, type StatusSources } from "./status.ts";
+import { judgeData } from "../doctor/checks/volume-backups.ts";
+import { addStoredAccess } from "../../cluster/context/backups.ts";
+import { openSecretStore } from "../../cluster/context/secret-store.ts";
 import { warnIfOutdated } from "../../cluster/context/current-secrets.ts";
 import { warnOfUntested } from "../../cluster/context/untested-warning.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
@@ -7,12 +11,24 @@ import type { CastleStatus } from "./documents.ts";
 
 /** `castle status`. */
 export async function runStatus(context: CastleContext): Promise<CastleStatus> {
-  const status = await readCastleStatus(await openStatusSources(context));
+  const sources = await openStatusSources(context);
+  const [status, data] = await Promise.all([readCastleStatus(sources), readDataProblems(context, sources)]);
   warnOfUntested(
     context,
     ...status.nodes.map((node) => ({ talos: node.talosVersion, kubernetes: node.kubeletVersion })),
     { kubernetes: status.kubernetes },
   );
   if (!status.healthy && status.nodes.some(({ talos }) => talos !== "silent")) await warnIfOutdated(context);
-  return status;
+  return data === undefined || status.kubernetes === undefined ? status : { ...status, healthy: false, data };
+}
+
+async function readDataProblems(
+  context: CastleContext,
+  sources: StatusSources,
+): Promise<CastleStatus["data"]> {
+  const withAccess = await addStoredAccess(context, openSecretStore(context));
+  const examined = await examineClaimedData(withAccess, { ...sources, thorough: false });
+  const verdict = judgeData({ castle: context.castle, at: sources.now, ...examined });
+  if ("unknown" in verdict) return { findings: [], unknown: verdict.unknown };
+  return verdict.length === 0 ? undefined : { findings: verdict };
 }

@@ -19,9 +19,22 @@ export const volumeDocuments = {
           requested: z.string().optional().describe("The claim's size; absent without a claim"),
           pods: z.array(z.string()),
           storageClass: z.string().optional().describe("Empty if it has none"),
-          ...claimState.omit({ claim: true }).partial().shape,
+          ...claimState.omit({ claim: true, overdue: true }).partial().shape,
         }),
       ),
+      hostFolders: z
+        .array(
+          z.object({
+            workload: z.string().describe("NAMESPACE/NAME"),
+            node: z
+              .string()
+              .optional()
+              .describe("Absent if the workload has no pod, and is not tied to a node"),
+            path: z.string(),
+            excluded: z.boolean(),
+          }),
+        )
+        .describe("Writable hostPath folders without a claim, which backups do not contain"),
       disks: z.array(z.object({ node: z.string(), sizeBytes: z.int(), freeBytes: z.int() })),
       warnings,
     })

@@ -16,10 +16,12 @@ import type { CastleContext } from "../../cluster/context/context.ts";
 import { openSecretStore } from "../../cluster/context/secret-store.ts";
 import { inspectVolumes } from "../../cluster/context/volumes.ts";
 import { SELECTION_HINT } from "../../cluster/volumes/claim-text.ts";
+import { listHostFolders } from "../../cluster/volumes/host-folders.ts";
 import { isSameClaim } from "../../cluster/volumes/names.ts";
 import { formatClaim, STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
 import type { VolumeSelection } from "../../spec/castle.ts";
-import { describeHold } from "../doctor/checks/volumes.ts";
+import { describeHostFolder } from "../doctor/checks/volume-backups.ts";
+import { describeHold } from "../doctor/checks/volume-holds.ts";
 import type { ClaimState } from "../../cluster/volumes/documents.ts";
 import type { VolumeRow } from "./documents.ts";
 
@@ -40,10 +42,11 @@ const FORMER_FOLDER = "the claim now has a volume of another class, and backups 
  */
 export async function reportVolumes(context: CastleContext) {
   const selection = context.castle.backup.volumes;
-  const [{ overview, surveyed }, stored] = await Promise.all([
+  const [{ overview, surveyed, folders }, stored] = await Promise.all([
     inspectVolumes(context, async ({ api, signal }, read) => ({
       overview: read,
       surveyed: await surveyClaims(api, selection, signal),
+      folders: await listHostFolders(api, selection, signal),
     })),
     addStoredAccess(context, openSecretStore(context)).then(listWithinTimeout),
   ]);
@@ -77,10 +80,15 @@ export async function reportVolumes(context: CastleContext) {
           ? { message: `The former folder of ${claim} on ${node} is not protected: ${reason}` }
           : { message: `${claim} is not protected: ${reason}`, hint: SELECTION_HINT },
       ),
+    ...folders
+      .filter((folder) => !folder.isExcluded)
+      .map(describeHostFolder)
+      .map(({ object, message, fix }) => ({ message: `${object} ${message}`, hint: fix })),
     ...("unreachable" in stored ? [{ message: `Cannot list the backups: ${stored.unreachable}` }] : []),
   ];
   const disks = overview.disks.map(({ node, sizeBytes, freeBytes }) => ({ node, sizeBytes, freeBytes }));
-  return { volumes: rows, disks, warnings, hasFindings: findings.length > 0 };
+  const hostFolders = folders.map(({ isExcluded: excluded, ...folder }) => ({ ...folder, excluded }));
+  return { volumes: rows, hostFolders, disks, warnings, hasFindings: findings.length > 0 };
 }
 
 function buildRows(volume: Volume, { surveyed, selection, backups, copies }: Sources): readonly VolumeRow[] {

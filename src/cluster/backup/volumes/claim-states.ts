@@ -5,6 +5,8 @@ import { isChecked } from "./claims/checked-mark.ts";
 import { type Choice, findDatabase, type SurveyedClaim } from "./selection.ts";
 import type { ClaimState } from "../../volumes/documents.ts";
 
+export const NOT_READ = "the newest backup could not read it";
+
 type Subject = Choice & Pick<SurveyedClaim, "claim"> & Partial<Pick<SurveyedClaim, "request">>;
 
 /**
@@ -96,7 +98,7 @@ function judgeNewest(claim: string, backups: readonly StoredBackup[], copy: Stor
   );
   const reasons = [
     source && isOther && `that backup is from another origin, ${describeOrigin(source)}`,
-    hasFailed && "the newest backup could not read it",
+    hasFailed && NOT_READ,
   ];
   return { reason: reasons.filter(Boolean).join("; ") || undefined };
 }

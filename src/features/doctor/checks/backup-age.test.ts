@@ -56,14 +56,15 @@ it.each<[string, BackupsExamination, string | undefined]>([
   expect(found[0]?.object).toBe("s3://b");
 });
 
-it("reports nothing without backups in the spec, and unknown if the backup location is unreachable", () => {
-  expect(backupAge.judge(healthyExamination())).toEqual([]);
+it("reports unknown if the backup location is unreachable", () => {
   expect(backupAge.judge(examined({ unreachable: "no answer" }))).toEqual({ unknown: "no answer" });
 });
 
 it("is skipped, not passed, without a backup section", () => {
   const { checks, healthy } = judgeHealth(healthyExamination());
-  expect(checks.find(({ id }) => id === backupAge.id)?.skipped).toBe("castle.yaml has no backup section");
+  expect(checks.find(({ id }) => id === backupAge.id)?.skipped).toBe(
+    "castle.yaml has no backup.to or backup.maxAgeHours",
+  );
   expect(healthy).toBe(true);
 });
 

@@ -13,7 +13,12 @@ const formatDrill = (drill: Drill) => `${describeDrill(drill)} on ${drill.at.sli
 export const backupAge: Check = {
   id: "backup-age",
   title: "The latest backup is recent, and a backup has been verified",
-  explainSkip: ({ castle: { backup } }) => backup.to === undefined && "castle.yaml has no backup.to",
+  explainSkip: (examination) => {
+    const { isOff, isSelectionOnly } = examination.castle.backup;
+    if (isOff === true) return "castle.yaml has backup: off";
+    if (isSelectionOnly === true) return "castle.yaml has no backup.to or backup.maxAgeHours";
+    return awaitsFirstRun(examination) && "the schedule has not run yet";
+  },
   describe: ({ backups }) =>
     (backups && "drill" in backups && backups.drill && formatDrill(backups.drill)) || undefined,
   explainLimit: ({ backups }) => {
@@ -28,7 +33,6 @@ export const backupAge: Check = {
     return limits.join("; ") || undefined;
   },
   judge: ({ castle, at, backups }) => {
-    if (castle.backup.to === undefined) return [];
     if (backups === undefined) return { unknown: "the backups were not checked" };
     if ("unreachable" in backups) return { unknown: backups.unreachable };
     const { place, newest, lacks = [], proved, drill } = backups;
@@ -50,6 +54,14 @@ export const backupAge: Check = {
     return [warningFinding(place, "no backup has been verified", VERIFY)];
   },
 };
+
+function awaitsFirstRun({ castle, at, backups, schedule }: Examination): boolean {
+  if (backups === undefined || "unreachable" in backups || backups.newest !== undefined) return false;
+  if (schedule === undefined || "unreachable" in schedule) return false;
+  const { installed, succeeded, failure } = schedule;
+  const isNew = at.getTime() - installed.getTime() < castle.backup.maxAgeHours * HOUR_MS;
+  return isNew && succeeded === undefined && failure === undefined;
+}
 
 /** A reminder, which does not make the cluster unhealthy. */
 export function findOldVerification({ at, backups }: Examination) {

@@ -3,6 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { readScheduleStatus } from "../../../cluster/backup/volumes/schedule/status.ts";
 import { listHolds } from "../../../cluster/backup/volumes/holds.ts";
 import { surveyClaims } from "../../../cluster/backup/volumes/selection.ts";
+import { listHostFolders } from "../../../cluster/volumes/host-folders.ts";
 import { type KubernetesApi, withApi } from "../../../clients/kubernetes/api.ts";
 import { readCredentials } from "../../../clients/kubernetes/credentials.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
@@ -99,17 +100,18 @@ async function examineSchedule(probes: Probes, api: KubernetesApi | undefined) {
   return api === undefined ? NO_KUBECONFIG : answerInTime(probes, (until) => readScheduleStatus(api, until));
 }
 
-/** Reads the bound claims of every class, and the holds on them. */
+/** Reads the bound claims of every class, the holds on them, and the folders that have data without a claim. */
 export async function examineClaims(probes: Pick<Probes, "castle" | "kubeconfig" | "thorough" | "signal">) {
   const { castle, kubeconfig } = probes;
   if (kubeconfig === undefined) return NO_KUBECONFIG;
   return withApi(kubeconfig, (api) =>
     answerInTime(probes, async (until) => {
-      const [claims, holds] = await Promise.all([
+      const [claims, holds, hostFolders] = await Promise.all([
         surveyClaims(api, castle.backup.volumes, until),
         listHolds(api, until),
+        listHostFolders(api, castle.backup.volumes, until),
       ]);
-      return { claims, holds };
+      return { claims, holds, hostFolders };
     }),
   );
 }

@@ -13,6 +13,7 @@ import { indexWarnings } from "../../../manifests/read/objects/events.ts";
 import { parseObject, selectObjects } from "../../../manifests/read/objects/live-objects.ts";
 import { type LivePod, listLivePods } from "../../../manifests/read/objects/live-pods.ts";
 import { type Manifest, objectName } from "../../../manifests/read/objects/manifest.ts";
+import { STORAGE_CLASS } from "../../../manifests/platform/storage/layout.ts";
 import { kubectlCommand } from "../../../manifests/read/remedy.ts";
 
 /** How long a provisioner may take without reporting an event. */
@@ -32,6 +33,8 @@ const NO_VOLUME: Explanation = {
   why: "no PersistentVolume matches it, and no provisioner creates one",
   fix: "create a PersistentVolume of its class, size and access mode, or use a StorageClass with a provisioner",
 };
+
+const ADD_STORAGE = "add storage: { size: 100GiB } to castle.yaml, and run castle up";
 
 export const unboundClaim: Rule = {
   id: "unbound-claim",
@@ -84,9 +87,12 @@ function explainClaim(
   if (name === "") return NO_VOLUME;
   // Kubernetes assigns the default class retroactively.
   if (name === undefined) {
+    const annotate = "annotate a StorageClass with storageclass.kubernetes.io/is-default-class=true";
+    const withoutClass =
+      input.examination === undefined ? `install a storage provisioner, and ${annotate}` : ADD_STORAGE;
     return {
       why: "it specifies no StorageClass, and the cluster has no default",
-      fix: `${classes.length === 0 ? "install a storage provisioner, and " : ""}annotate a StorageClass with storageclass.kubernetes.io/is-default-class=true`,
+      fix: classes.length === 0 ? withoutClass : annotate,
     };
   }
   const storageClass = parseObject(
@@ -96,7 +102,10 @@ function explainClaim(
   if (storageClass === undefined) {
     return {
       why: `StorageClass ${name} does not exist`,
-      fix: "install that class and its provisioner, or use a claim with another name and storageClassName, because the class of a claim cannot change",
+      fix:
+        name === STORAGE_CLASS
+          ? ADD_STORAGE
+          : "install that class and its provisioner, or use a claim with another name and storageClassName, because the class of a claim cannot change",
     };
   }
   return explainProvisioning(input, claim, storageClass);
