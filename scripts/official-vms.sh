@@ -69,6 +69,7 @@ castle up
 expect "qemu \(KVM\)" castle lab status
 expect "^vm-image-.* pulled " castle parts list
 run_on_volume "echo kept >file"
+castle backup
 check_cluster "$from"
 
 castle upgrade --talos "$to" --no-verify

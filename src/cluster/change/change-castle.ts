@@ -1,7 +1,7 @@
 import type { CastleContext } from "../context/context.ts";
 import { findInfrastructure, requireInfrastructure } from "../context/infrastructure.ts";
 import { openLab } from "../context/lab.ts";
-import { openCastleParts, provideManifests, provideProgram, provideVmImages } from "../context/parts.ts";
+import { openCastleParts, provideManifests, provideMoverImages, provideProgram, provideVmImages } from "../context/parts.ts";
 import {
   createImageSources,
   loadPlatformInputs,
@@ -279,6 +279,7 @@ async function openInfrastructure(
       const parts = openCastleParts(context, context.castle);
       const lab = await openLab(context, hypervisor, parts);
       return createLabInfrastructure(castle, hypervisor, lab, {
+        moverImages: () => provideMoverImages(context),
         vmImages: (edited) => provideVmImages(context, edited),
         ...(isCreating ? { platform: () => resolveLabPlatformParts(castle, parts) } : {}),
       });

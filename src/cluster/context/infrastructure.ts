@@ -20,7 +20,8 @@ export async function findInfrastructure(context: CastleContext): Promise<Infras
     );
   }
   const lab = await findLab(labFoldersFor(context, hypervisor.lab));
-  return lab === undefined ? undefined : createLabInfrastructure(castle, hypervisor, lab);
+  const moverImages = async () => (await import("./parts.ts")).provideMoverImages(context);
+  return lab && createLabInfrastructure(castle, hypervisor, lab, { moverImages });
 }
 
 /** @throws CastleError lifecycle/not-raised, lab/not-running */

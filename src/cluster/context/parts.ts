@@ -8,7 +8,7 @@ import { isBuildable, type Part, type PartSet } from "../../parts/part.ts";
 import { omitUnpackedImages, type PartsPlan, planParts } from "../../parts/plan.ts";
 import { needsHelm, proxmoxParts, proxmoxPrograms } from "../../parts/proxmox-parts.ts";
 import { findReleases, listReleases } from "../../parts/releases.ts";
-import { PartsStore } from "../../parts/store.ts";
+import { PartsStore, type StoreImage } from "../../parts/store.ts";
 import { listVmImageParts, resolveVmImages } from "../../parts/vm-images.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
@@ -257,4 +257,15 @@ export async function provideVmImages(
   const store = openCastleParts(context, castle);
   await provideParts(context, store, store.defaultParts(["vms"]));
   return resolveVmImages(store, castle);
+}
+
+/**
+ * The image that copies volumes, for a lab that was created without it because castle.yaml has no `storage` or schedule.
+ * @throws CastleError parts/missing, download/…
+ */
+export async function provideMoverImages(context: CastleContext): Promise<readonly StoreImage[]> {
+  if (partSets(context.castle).includes("storage")) return [];
+  const store = openCastleParts(context, context.castle);
+  await provideParts(context, store, ["image-restic"]);
+  return store.images(["storage"]);
 }

@@ -88,6 +88,8 @@ export interface Infrastructure {
   of(castle: Castle): Infrastructure;
   /** Gives a lab the disk images and installers of its virtual machines. Proxmox hosts download them from the factory. */
   readonly provideImages?: () => Promise<void>;
+  /** Gives a lab the image of the pods that copy volumes. Other nodes pull it from its registry. */
+  readonly provideMoverImage?: () => Promise<void>;
 }
 
 /**

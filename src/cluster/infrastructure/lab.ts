@@ -19,6 +19,8 @@ export interface LabInfrastructureParts {
   readonly platform?: () => Promise<LabPlatformParts>;
   /** For the cluster's versions and nodes, which an upgrade or `scale` changes. */
   readonly vmImages?: (castle: Castle) => ReturnType<typeof resolveVmImages>;
+  /** Resolved when a claim is first copied, because a cluster without claims does not need them. */
+  readonly moverImages?: () => Promise<readonly StoreImage[]>;
 }
 
 /** The infrastructure of a cluster in a running lab. */
@@ -28,7 +30,7 @@ export function createLabInfrastructure(
   lab: RunningLab,
   parts: LabInfrastructureParts = {},
 ): Infrastructure {
-  const { platform, vmImages } = parts;
+  const { platform, vmImages, moverImages } = parts;
   const { descriptor, control } = lab;
   const planes = controlPlanes(castle);
   const reach = (address: string, port: number) =>
@@ -87,6 +89,10 @@ export function createLabInfrastructure(
       const { disks, installers } = await vmImages(castle);
       await control.call("images", { images: installers });
       await control.call("disks", { disks });
+    },
+    provideMoverImage: async () => {
+      const images = (await moverImages?.()) ?? [];
+      if (images.length > 0) await control.call("images", { images: [...images] });
     },
   };
 }

@@ -10,6 +10,7 @@ export async function openVolumeRepository(
   storage: BackupStorage,
   key: Secret,
 ): Promise<VolumeRepository> {
+  await infrastructure.provideMoverImage?.();
   const { location } = storage;
   const podEndpoint =
     "s3" in location ? await reachFromPods(infrastructure, location.s3.endpoint) : undefined;
