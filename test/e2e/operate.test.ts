@@ -58,7 +58,7 @@ describe.skipIf(!canRunLab)("a cluster on three hosts in its second year", () =>
 
   beforeAll(async () => {
     castle = await CastleCommand.prepare("t-operate");
-    blog = await BlogCastle.create(castle, "storage: { size: 1GiB }\n");
+    blog = await BlogCastle.create(castle, "storage: { size: 1GiB }\nbackup: off\n");
     database = new Database(castle);
     await database.create();
   });

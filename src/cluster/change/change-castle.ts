@@ -1,7 +1,13 @@
 import type { CastleContext } from "../context/context.ts";
 import { findInfrastructure, requireInfrastructure } from "../context/infrastructure.ts";
 import { openLab } from "../context/lab.ts";
-import { openCastleParts, provideManifests, provideMoverImages, provideProgram, provideVmImages } from "../context/parts.ts";
+import {
+  openCastleParts,
+  provideManifests,
+  provideMoverImages,
+  provideProgram,
+  provideVmImages,
+} from "../context/parts.ts";
 import {
   createImageSources,
   loadPlatformInputs,

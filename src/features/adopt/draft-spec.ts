@@ -12,7 +12,6 @@ import { RENOVATE_COMMENTS } from "../../spec/renovate.ts";
 import { isOlder } from "../../support/version.ts";
 import { readComponentImages, versionOfImage } from "../../clients/talos/component-images.ts";
 import { splitDocuments } from "../../clients/talos/config-text.ts";
-import { ALL_CLAIMS } from "../../spec/defaults.ts";
 import { draftInstaller } from "./draft-image.ts";
 import { draftNodes, draftShapes, findMostCommon } from "./draft-nodes.ts";
 import type { PatchDraft } from "./draft-patches.ts";
@@ -84,7 +83,6 @@ export function draftSections(
       extensions: extensions.length === 0 ? undefined : extensions,
     },
     kubernetes: { version: findNewest(servers) ?? nodes[0].kubelet },
-    backup: { volumes: { include: [ALL_CLAIMS] } },
     adopted: {
       vm: shapes.shared,
       nodes: Object.fromEntries(
@@ -132,7 +130,6 @@ function readDiscovery(node: LiveNode): unknown {
 const COMMENTS: Readonly<Record<string, string>> = {
   network: "How castle reaches the nodes. Their links and routes are in the adopted patches.",
   nodes: "Overrides have what differs from the pool.",
-  backup: `castle backup copies the data of these claims. "${ALL_CLAIMS}" selects all but file shares, which you include or exclude by name.`,
   adopted: "How each node was set up. A machine that replaces it inherits these settings.",
 };
 

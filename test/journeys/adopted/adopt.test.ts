@@ -32,7 +32,6 @@ describe.skipIf(!canRunLab)("a cluster that was made without castle", () => {
     expect(parse(plan.files[0]?.text ?? "")).toMatchObject({
       network: { vip: "192.168.1.50" },
       adopted: { nodes: { ash: { link: "eth0", vm: { balloon: 2048 } } } },
-      backup: { volumes: { include: ["*/*"] } },
       nodes: {
         controlPlanes: { names: ["oak.home.example", "elm.home.example"], cores: 2, cpuType: "host" },
         workers: { disks: [{ size: "5GiB" }] },
@@ -69,7 +68,9 @@ describe.skipIf(!canRunLab)("a cluster that was made without castle", () => {
     expect(await cluster.readState()).toEqual(before);
   });
 
-  it("passes castle health, and the doctor and the dashboard read it", async () => {
+  it("passes castle health after a backup, and the doctor and the dashboard read it", async () => {
+    expect((await castle.try("health")).stdout).toMatch(/Volume photos\/\S+: has no backup/);
+    await castle.run("backup");
     await castle.run("health");
     expect(JSON.parse((await castle.try("doctor", "-o", "json")).stdout).kind).not.toBe("Error");
     const dashboard = await castle.run("dashboard", "-o", "json");

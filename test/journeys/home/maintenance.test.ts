@@ -15,7 +15,11 @@ describe.skipIf(!canRunLab)("the maintenance of a host under load", () => {
   beforeAll(async () => {
     blog = await openBlog(castle);
     await database.create();
-    return () => database.remove();
+    await castle.editSpec(["backup"], "off");
+    return async () => {
+      await castle.editSpec(["backup"], undefined);
+      await database.remove();
+    };
   });
 
   it("names the database that would stop, and changes nothing without an agreement", async () => {

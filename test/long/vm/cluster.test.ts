@@ -33,6 +33,7 @@ describe.skipIf(!canRunLab).each([
   controlPlanes: { count: 1 }
   workers: { count: 1, from: ${WORKER}, driver: qemu }
 storage: { size: 2GiB }
+backup: off
 disks: { encryption: { key: ${key}, state: ${key === "tpm"} } }
 talos: { kernelArgs: [castle.test=1] }
 `);
