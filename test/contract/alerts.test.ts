@@ -1,9 +1,11 @@
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { addWebhookService } from "../../src/cluster/platform/gitops/manifests.ts";
 import { checkPrometheus } from "../../src/features/alerts/test-prometheus.ts";
 import { rules } from "../../src/manifests/platform/monitoring/rules.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { formatMetrics } from "../../src/cluster/backup/volumes/schedule/status.ts";
+import { notify } from "../../src/cluster/backup/volumes/schedule/notification.ts";
+import { settingsShape } from "../../src/cluster/backup/volumes/schedule/settings.ts";
 import { describeIncomplete } from "../../src/cluster/backup/volumes/write-backup.ts";
 import {
   serveMail,
@@ -28,6 +30,27 @@ const monitor = (lines: string, values?: Record<string, string>) =>
 
 const email = (host: string) =>
   `\n    email: { to: "a@example.org, b@example.org", from: castle@example.org, smarthost: "${host}", password: "\${SMTP}", requireTls: false }`;
+
+it.skipIf(found === undefined)(
+  "delivers the message of a scheduled backup to ntfy without Alertmanager",
+  async () => {
+    const ntfy = await startNtfy();
+    onTestFinished(() => ntfy.stop());
+    const manifest = { castle: "home", cluster: "1", authority: "", talos: "" };
+    const lists = { controlPlanes: [], storageNodes: [], machineIds: [] };
+    const settings = settingsShape.parse({ manifest, place: "", retention: {}, recipient: "", ...lists });
+    const send = (token?: string) =>
+      notify(
+        { ...settings, receivers: [{ name: "ntfy", url: `${ntfy.url}/family`, token }] },
+        { alert: "BackupFailed", summary: "The Größe is wrong", description: "Run castle health" },
+      );
+    expect(await send()).toMatchObject([{ result: { state: "failed", reason: "HTTP 403" } }]);
+    expect(await send(ntfy.token)).toMatchObject([{ result: { state: "accepted" } }]);
+    await expect
+      .poll(() => ntfy.read("family"), EVENTUALLY)
+      .toEqual([{ title: "home: BackupFailed", message: "The Größe is wrong\nRun castle health" }]);
+  },
+);
 
 describe.skipIf(found === undefined)("alerts with Prometheus, Alertmanager and ntfy", () => {
   let ntfy: Ntfy;
