@@ -1,16 +1,13 @@
 import { existsSync } from "node:fs";
-import { mkdir, readdir, rename, symlink, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, rename, rm, symlink, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { beforeEach, expect, it, onTestFinished } from "vitest";
 import { createComputer, createRoot } from "../../../test/fixtures/checkouts.ts";
 import { castle } from "../../../test/fixtures/cli-context.ts";
 import { offerBackupMove } from "./move-backups.ts";
 
-vi.mock("node:fs/promises", { spy: true });
-const actual = await vi.importActual<{ rename: typeof rename }>("node:fs/promises");
-
 beforeEach(createRoot);
-afterEach(() => void vi.mocked(rename).mockReset());
 
 const BACKUP = "fort-20260101T000000.000Z.castle-backup.age";
 const FILES = [BACKUP, "fort.volumes/data/00/pack"];
@@ -48,22 +45,28 @@ it("reads the backups in the checkout until they are moved", async () => {
   expect((await run("move")).stdout).toContain("Nothing to move");
 });
 
-it.each([2, 3, 4])("resumes a move to another file system that stops at rename %d", async (last) => {
-  const { run, from, to, isMoved } = await open();
-  let count = 0;
-  vi.mocked(rename).mockImplementation(async (source, target) => {
-    if (!String(source).includes("backups")) return actual.rename(source, target);
-    count += 1;
-    const code = source === from && target === to ? "EXDEV" : count === last && "EIO";
-    if (code !== false) throw Object.assign(new Error(code), { code, errno: -1 });
-    return actual.rename(source, target);
-  });
-  await run("move");
-  expect(isMoved()).toBe(last === 4);
+it.each([
+  ["from the start", []],
+  ["during the copy", ["fort.incoming/fort.volumes/data/00/half"]],
+  ["after the copy", FILES.map((name) => `fort/${name}`)],
+])("moves them to another file system, with what a move leaves %s", async (_, leftovers) => {
+  const { cwd, env, from } = await open();
+  const data = await mkdtemp(join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), "castle-data-"));
+  onTestFinished(() => rm(data, { recursive: true }));
+  const backups = join(data, "castle/backups");
+  await addFiles(backups, leftovers);
+  const run = (word: string) => castle({ cwd, env: { ...env, XDG_DATA_HOME: data } }, "backup", word);
   expect((await run("list")).stdout).toContain(BACKUP);
-  await run("move");
-  expect(isMoved()).toBe(true);
-  expect(await readdir(dirname(to))).toEqual(["fort"]);
+  expect((await run("move")).stdout).toContain("Moved");
+  const files = (await readdir(backups, { recursive: true })).filter((name) => /age$|pack$|half$/.test(name));
+  expect(files.toSorted()).toEqual(FILES.map((name) => `fort/${name}`));
+  expect([existsSync(from), existsSync(join(cwd, ".castle/fort/moved-backups"))]).toEqual([false, false]);
+});
+
+it("waits for a backup that is running", async () => {
+  const { run, from } = await open();
+  await addFiles(from, ["fort.volumes/locks/1"]);
+  expect((await run("move")).stderr).toContain("A backup is running");
 });
 
 it("does not merge two locations", async () => {
