@@ -195,6 +195,8 @@ describe.skipIf(!canRunLab)("the login to a NAS", () => {
       "ready",
       [expect.stringContaining("found no key")],
     ]);
+    expect(await (await startUp([])).outcome).toBe("ready");
+    await rm(join(home, ".castle"), { recursive: true });
     warnings = [];
     let own = "";
     const { shown, outcome } = await startUp([

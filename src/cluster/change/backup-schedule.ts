@@ -9,7 +9,7 @@ import { assertWritable } from "../backup/volumes/schedule/location-test.ts";
 import { addAccess, LOOK_DEADLINE_MS, openBackupStorage } from "../context/backups.ts";
 import type { CastleContext, SpecFile } from "../context/context.ts";
 import type { setUpNas } from "../context/nas-setup.ts";
-import { loadUserIdentity, openSecretStore } from "../context/secret-store.ts";
+import { loadUserIdentity, openSecretStore, openStoreFile } from "../context/secret-store.ts";
 import { parseSpecFile, readSpecText } from "../context/spec-file.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { isFailure } from "../../support/errors/failure.ts";
@@ -66,6 +66,8 @@ export async function checkScheduleAccess(context: CastleContext): Promise<Sched
   const logIn: SftpSetup = async (...inputs) => {
     const access = await (await import("../context/nas-setup.ts")).setUpNas(...inputs);
     awaitingLogin.delete(castle);
+    // The server may have refused the latest version of the secrets. A new schedule writes another one.
+    if (schedule === undefined) await openStoreFile(context)?.archive();
     return access;
   };
   if (schedule !== undefined) return resolveAccess(context, openSecretStore(context, report), logIn);

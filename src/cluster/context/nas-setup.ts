@@ -21,8 +21,9 @@ type Store = Pick<SecretStore, "get" | "put">;
 /** Seconds between logins; the last one repeats. Servers block an address that fails often. */
 const PAUSES_SECONDS = [10, 10, 20, 30];
 const MAX_ATTEMPTS = 60;
-/** In the cluster's folder: the account that has accepted a key of this machine's user. */
-const ACCEPTED_FILE = "ssh-login.txt";
+/** In the cluster's folder: the account, and what became of the key of this machine's user there. */
+const OUTCOME_FILE = "ssh-login.txt";
+type Outcome = "accepted" | "skipped";
 
 /**
  * Logs in with castle's key. If that key or the server is new, a terminal asks whether to trust the server, and waits
@@ -117,25 +118,33 @@ async function waitForKey(context: CastleContext, store: Store, address: SftpAdd
   return access;
 }
 
-/** A restore on a new machine has only the user's keys. Once one was accepted, this checkout does not try again. */
+/**
+ * A restore on a new machine has only the user's keys. This checkout asks for one once, and then warns until one is
+ * accepted.
+ */
 async function checkUserKey(context: CastleContext, address: SftpAddress, store: Store, isNew: boolean) {
-  const { ask, castle, folder, report } = context;
-  const file = join(homeOf(folder, castle.name).folder, ACCEPTED_FILE);
-  const record = `${address.endpoint}\n`;
-  if ((await readFile(file, "utf8").catch(() => "")) === record) return;
+  const { castle, folder, report } = context;
+  const file = join(homeOf(folder, castle.name).folder, OUTCOME_FILE);
+  const format = (outcome: Outcome) => `${address.endpoint} ${outcome}\n`;
+  // Best effort: without the file, the next run starts over.
+  const save = (outcome: Outcome) =>
+    castleHome(folder, castle.name)
+      .then(() => writeFileAtomic(file, format(outcome)))
+      .catch(() => undefined);
+  const saved = await readFile(file, "utf8").catch(() => "");
+  if (saved === format("accepted")) return;
   // A CI job has no key of its own, and is not where a restore will run.
-  if (!isNew && ask === undefined && (await findPublicKey(context)) === undefined) return;
+  if (!isNew && context.ask === undefined && (await findPublicKey(context)) === undefined) return;
+  const ask = isNew && saved !== format("skipped") ? context.ask : undefined;
   for (;;) {
     const refusal = await findRefusal(context, address, store);
-    if (refusal === undefined) break;
+    if (refusal === undefined) return save("accepted");
     const { message, hint } = await describeRefusal(context, address, refusal);
     const question = `${message}.\nTo fix that, ${hint}\nTry again? With no, castle goes on without your key.`;
-    if (!isNew || (await ask?.(question)) !== true) return report({ type: "warning", message, hint });
+    if ((await ask?.(question)) === true) continue;
+    if (ask !== undefined) await save("skipped");
+    return report({ type: "warning", message, hint });
   }
-  // Best effort: without the file, the next run logs in again.
-  await castleHome(folder, castle.name)
-    .then(() => writeFileAtomic(file, record))
-    .catch(() => undefined);
 }
 
 /** Lists the backups as a restore does that has no secret store. @returns why that fails */
