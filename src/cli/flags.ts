@@ -93,6 +93,11 @@ export const keyLossFlag = {
   acceptKeyLoss: switchFlag("Create new keys even if only this checkout or this CI job would have them"),
 } as const;
 
+/** For commands that wipe, delete, or overwrite volumes on the way to something else. */
+export const dataLossFlag = {
+  acceptDataLoss: switchFlag("Go on although data cannot be saved first, and lose what no backup has"),
+} as const;
+
 export const installToolsFlag = {
   installTools: switchFlag(
     "Install missing system packages, and download OpenTofu if Terraform is not installed",
@@ -179,6 +184,7 @@ function parseRelease(text: string): string {
 export const nodeChangeFlags = {
   ...clusterFlags,
   ...yesFlag,
+  ...dataLossFlag,
   ...overwriteFlag,
   ...dryRunFlag,
   ...installToolsFlag,

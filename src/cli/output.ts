@@ -1,6 +1,6 @@
 import { CastleError } from "../support/errors/castle-error.ts";
 import type { ExitCode } from "../support/errors/exit-code.ts";
-import { formatShownPlan, type ShownPlan } from "../cluster/infrastructure/effects.ts";
+import { formatShownPlan, formatUndo, type ShownPlan } from "../cluster/infrastructure/effects.ts";
 import { FREE_DISK, isDiskFull } from "../support/disk-full.ts";
 import { watchFailedRequests } from "../support/failed-requests.ts";
 import type { StepEvent } from "../support/journal/step.ts";
@@ -52,11 +52,12 @@ export function createCommand<Flags extends object, Args extends readonly unknow
     const allowed = "allowUntested" in flags ? flags.allowUntested : undefined;
     const progress = openProgress(this, output);
     let plan: ShownPlan | undefined;
-    const showPlan = ({ effects, refusals, notes, variables }: ShownPlan) => {
+    const showPlan = ({ effects, refusals, notes, saved, variables }: ShownPlan) => {
       plan = {
         effects,
         refusals: refusals.map(({ code, message, hint }) => ({ code, message, hint })),
         notes,
+        saved,
         variables,
       };
     };
@@ -73,6 +74,7 @@ export function createCommand<Flags extends object, Args extends readonly unknow
         showPlan,
         insecureRegistries,
         allowedUntested: Array.isArray(allowed) ? allowed.map(String) : [],
+        acceptsDataLoss: "acceptDataLoss" in flags ? flags.acceptDataLoss === true : undefined,
         report,
         pauseProgress: progress.pause,
       };
@@ -95,6 +97,8 @@ export function createCommand<Flags extends object, Args extends readonly unknow
         this.process.stderr.write(this.addFileFlag(["Refused plan:", ...lines, ""].join("\n")));
       }
       printError(this, output, error, plan);
+      if (output === "text" && plan !== undefined)
+        for (const line of formatUndo(plan)) this.process.stderr.write(this.addFileFlag(`${line}\n`));
     } finally {
       requests.stop();
     }
@@ -107,8 +111,9 @@ function addPlan<K extends DocumentKind>(
   isDryRun: boolean,
 ): ResultOf<K> {
   if (plan === undefined) return result;
-  const lines = isDryRun && result.omitsPlan !== true ? formatShownPlan(plan) : [];
-  const text = lines.length === 0 ? result.text : [result.text.trimEnd(), "Plan:", ...lines].join("\n");
+  const shown = isDryRun && result.omitsPlan !== true ? formatShownPlan(plan) : [];
+  const lines = shown.length > 0 ? ["Plan:", ...shown] : formatUndo(plan);
+  const text = lines.length === 0 ? result.text : [result.text.trimEnd(), ...lines].join("\n");
   return { ...result, data: { ...result.data, plan }, text };
 }
 

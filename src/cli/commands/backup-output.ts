@@ -116,6 +116,8 @@ export function formatProofCell({ name, proof }: StoredBackup): string {
 /** @param gone those of its volumes whose snapshots are missing */
 export function formatVolumesCell({ volumes, origin }: StoredBackup, gone = 0): string {
   if (volumes === undefined) return origin?.hasVolumes === false ? "none" : "unknown";
+  if (volumes.save !== undefined)
+    return `${summarizeVolumes({ ...volumes, missing: [] })}, saved by ${volumes.save.command}`;
   const claims = listClaims(volumes);
   const omitted = (["unprotected", "excluded"] as const).flatMap((state) => {
     const { length } = claims.filter((one) => one.state === state);

@@ -1,6 +1,7 @@
 import { defineCommand } from "../define-command.ts";
 import {
   clusterFlags,
+  dataLossFlag,
   ignoreBudgetsFlag,
   type FlagValues,
   switchFlag,
@@ -14,6 +15,7 @@ const ghostsFlags = {
   cure: switchFlag("Repair the ghosts one at a time, if the quorum allows it"),
   dryRun: switchFlag("With --cure: only show each step and its effect on the quorum"),
   ...yesFlag,
+  ...dataLossFlag,
   ...ignoreBudgetsFlag,
   ...machineTimeoutFlag,
   ...untestedFlag,

@@ -2,6 +2,7 @@ import { defineCommand } from "../define-command.ts";
 import {
   argument,
   changeFlags,
+  dataLossFlag,
   type FlagValues,
   formerFlag,
   formerSwitch,
@@ -61,7 +62,7 @@ export type ShiftFlags = FlagValues<typeof shiftFlags>;
 export const shiftCommand = defineCommand({
   brief: "Move the cluster to different IP addresses",
   fullDescription:
-    "The first control plane gets the given address; the VIP, all other nodes and the load balancer's addresses move by the same offset. Checks first that the new addresses are free, and lists the persistent volumes that will be lost. Then every node is wiped and recreated at its new address, with the same secrets and certificates. Everything in Git is restored.",
+    "The first control plane gets the given address; the VIP, all other nodes and the load balancer's addresses move by the same offset. Checks first that the new addresses are free. Then the volumes on the system disks are saved, and every node is wiped and recreated at its new address, with the same secrets, certificates, and data. Everything in Git is restored.",
   flags: shiftFlags,
   loader: async () => (await import("./nodes.run.ts")).shift,
 });
@@ -73,20 +74,20 @@ export type ReplaceFlags = FlagValues<typeof replaceFlags>;
 export const replaceCommand = defineCommand({
   brief: "Replace a node, keeping its name and address",
   fullDescription:
-    "Removes the node from etcd, if the quorum allows it, and from Kubernetes and discovery. Deletes its machine and disk, and creates a new one. A control plane joins etcd as a learner and is then promoted. A running node is drained first; a failed node does not need to respond. The data on its disk is lost.",
+    "Removes the node from etcd, if the quorum allows it, and from Kubernetes and discovery. Deletes its machine and disk, and creates a new one. A control plane joins etcd as a learner and is then promoted. A running node is drained first; a failed node does not need to respond. The volumes on its system disk are saved first, and return with every write.",
   positional: [nameArgument("NODE", "The node's name")],
   flags: replaceFlags,
   loader: async () => (await import("./nodes.run.ts")).replaceOneNode,
 });
 
-const resetFlags = { ...changeFlags, ...machineTimeoutFlag, ...untestedFlag } as const;
+const resetFlags = { ...changeFlags, ...dataLossFlag, ...machineTimeoutFlag, ...untestedFlag } as const;
 
 export type ResetFlags = FlagValues<typeof resetFlags>;
 
 export const resetCommand = defineCommand({
   brief: "Wipe all nodes and verify that they are empty",
   fullDescription:
-    "Wipes the system disks of all nodes and returns them to maintenance mode. Machines and secrets are kept, so the next castle up recreates the same cluster on empty disks. Data in etcd and on the system disks is lost. The data disks keep their volumes.",
+    "Wipes the system disks of all nodes and returns them to maintenance mode. Machines and secrets are kept, so the next castle up recreates the same cluster on empty disks. Data in etcd is lost. The volumes on the system disks are saved first, and return with castle up. The data disks keep their volumes.",
   flags: resetFlags,
   loader: async () => (await import("./nodes.run.ts")).resetNodes,
 });
@@ -105,7 +106,7 @@ export type RebuildFlags = FlagValues<typeof rebuildFlags>;
 export const rebuildCommand = defineCommand({
   brief: "Wipe all nodes and recreate the cluster (reset, then up)",
   fullDescription:
-    "Wipes every node and recreates the cluster with the secrets and certificates from its store. --new-cluster-secrets creates new secrets and keeps the old ones in the store under another name: every existing kubeconfig and talosconfig stops working. Data in etcd and on the system disks is lost. The data disks keep their volumes, and everything in Git is restored. To replace a certificate authority without a wipe, use castle rotate.",
+    "Wipes every node and recreates the cluster with the secrets and certificates from its store. --new-cluster-secrets creates new secrets and keeps the old ones in the store under another name: every existing kubeconfig and talosconfig stops working. Data in etcd is lost. The volumes on the system disks are saved first and return, the data disks keep theirs, and everything in Git is restored. To replace a certificate authority without a wipe, use castle rotate.",
   flags: rebuildFlags,
   loader: async () => (await import("./nodes.run.ts")).rebuildCastle,
 });

@@ -51,7 +51,7 @@ export const restoreCommand = defineCommand({
       String,
     ),
     acceptDataLoss: switchFlag(
-      "Go on although --wipe, Longhorn, Rook or Mayastor may destroy data that no backup has",
+      "Go on although data cannot be saved first, or Longhorn, Rook or Mayastor may destroy some",
     ),
     dryRun: switchFlag("Only check the backup and show what would be lost"),
   },

@@ -12,11 +12,12 @@ import type { DocumentData } from "../documents.ts";
 
 interface RestoreFlags extends FileFlags, OutputFlags, VolumeRestoreOptions {
   readonly cancel: boolean;
+  readonly acceptDataLoss: boolean;
 }
 
 /** @throws CastleError volume/…, backup/… */
 export const runVolumeRestore = createClusterCommand(async (context, flags: RestoreFlags, name: string) => {
-  const { file: _file, cancel, output: _output, ...options } = flags;
+  const { file: _file, cancel, output: _output, acceptDataLoss: _accepted, ...options } = flags;
   const { dryRun, yes } = options;
   const castle = context.castle.name;
   if (cancel && (options.from ?? options.backup ?? options.as ?? options.class) !== undefined)

@@ -3,6 +3,7 @@ import {
   argument,
   changeFlags,
   clusterFlags,
+  dataLossFlag,
   type FlagValues,
   nameArgument,
   switchFlag,
@@ -66,6 +67,7 @@ const restoreCommand = defineCommand({
     class: textFlag("CLASS", "Restore to a new volume of this storage class, and keep the former volume"),
     cancel: switchFlag("Give up an interrupted restore, and keep the volume's current data"),
     ...changeFlags,
+    ...dataLossFlag,
   },
   loader: async () => (await import("./volumes-restore.run.ts")).runVolumeRestore,
 });

@@ -16,6 +16,8 @@ export interface DrainOptions {
   readonly signal?: AbortSignal | undefined;
   /** Undefined: the pods of all namespaces. */
   readonly namespace?: string;
+  /** As namespace/name. Undefined: all pods. */
+  readonly only?: readonly string[] | undefined;
   /** Called when only pods are left whose eviction is refused. @returns those to delete anyway, as namespace/name */
   readonly selectOverridden?: (refused: readonly string[]) => Promise<readonly string[]>;
   /** Called while pods are left. True ends the drain, because their node will never confirm their end. */
@@ -31,14 +33,14 @@ export interface DrainOptions {
 export async function drain(
   api: KubernetesApi,
   node: string,
-  { timeout, signal, namespace, selectOverridden, isLost }: DrainOptions,
+  { timeout, signal, namespace, only, selectOverridden, isLost }: DrainOptions,
 ): Promise<readonly string[]> {
   let left: readonly Pod[] = [];
   let initial: ReadonlySet<string> | undefined;
   await tryPoll(
     async () => {
       const pods = (await list(api, Pods, { fieldSelector: `spec.nodeName=${node}`, signal })).filter(
-        isMovable,
+        (pod) => isMovable(pod) && (only?.includes(formatId(pod)) ?? true),
       );
       // Like kubectl, it leaves later pods alone: one that tolerates the cordon comes back after every eviction.
       initial ??= new Set(pods.map(({ metadata }) => metadata.uid));

@@ -30,6 +30,7 @@ import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { localKubeconfig } from "../infrastructure/client-config.ts";
 import { readInterruptedRestore, resumeCommand } from "../infrastructure/ledger/unfinished.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
+import type { SaveRequest } from "./save/save-request.ts";
 import { openVolumeRepository } from "./recovery/open-repository.ts";
 import { assertEtcdReadable, type EtcdReading, readEtcd } from "./read-etcd.ts";
 import type { Versions } from "../../spec/versions.ts";
@@ -45,6 +46,7 @@ export interface BackupRun
   readonly recipient: string;
   readonly storage: BackupStorage;
   readonly retention: Retention;
+  readonly save?: SaveRequest | undefined;
 }
 
 export interface CreatedBackup extends WrittenBackup {
@@ -127,7 +129,7 @@ function nameWriter(castle: BackupRun["castle"], bundle: Secret): Origin {
   return { cluster: clusterIdentity(bundle).id, hypervisor: nameHypervisor(castle) };
 }
 
-type CheckRun = Pick<BackupRun, "castle" | "infrastructure" | "store" | "signal">;
+type CheckRun = Pick<BackupRun, "castle" | "infrastructure" | "store" | "signal" | "save">;
 
 /** The refusals of `createBackup` that depend on the cluster. Changes nothing. */
 export async function assertBackupPossible(run: CheckRun): Promise<void> {
@@ -137,7 +139,8 @@ export async function assertBackupPossible(run: CheckRun): Promise<void> {
 
 /** @throws CastleError lifecycle/not-raised, lifecycle/unfinished */
 export async function openSecrets(run: CheckRun) {
-  await assertVolumesRestored(run);
+  // A save deletes no backup.
+  if (run.save === undefined) await assertVolumesRestored(run);
   const bundle = await requireSecret(run, "talos-secrets");
   const talosconfig = await requireSecret(run, "talosconfig");
   return { secrets: await readSecrets(run.store), bundle, talosconfig };

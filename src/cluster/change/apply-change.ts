@@ -2,7 +2,7 @@ import { readGivenKeys } from "../../clients/secrets/own-keys.ts";
 import type { CastleContext } from "../context/context.ts";
 import { findTalosctl } from "../context/programs.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
-import { type Effect, hasEffect, isDestructive } from "../infrastructure/effects.ts";
+import { type Effect, hasEffect, isDestructive, selectAffected } from "../infrastructure/effects.ts";
 import { saveOwnKeys } from "../platform/sops-secret.ts";
 import { type createAgreement, subtractEffects } from "./agreement.ts";
 import { noteRestores } from "./backup-copies.ts";
@@ -10,12 +10,13 @@ import { checkScheduleAccess, confirmScheduleEarly, updateScheduleAfter } from "
 import type { ChangePlan } from "./change-plan.ts";
 import type { Change, Reviewed } from "./change.ts";
 import { assertClaimsRestored, createRecovery } from "./claim-recovery.ts";
-import { reviewPlan } from "./review.ts";
+import { type ChangeReview, reviewPlan } from "./review.ts";
+import { createSaves } from "./run-saves.ts";
 import { withSavedSecrets } from "./secrets.ts";
 import { trySuccessors } from "./successors.ts";
 import { saveLiteralsBeforeLoss } from "./values.ts";
 import { CONFIGURING, openVersionGuard } from "./version-guard.ts";
-import { recordVolumes } from "./volume-record.ts";
+import { recordVolumes, recordWipe } from "./volume-record.ts";
 
 type Agreed<P> = Reviewed<P> &
   Awaited<ReturnType<typeof prepareChange>> & { readonly ask: ReturnType<typeof createAgreement> };
@@ -37,7 +38,7 @@ export async function applyChange<P extends ChangePlan, T>(
   change: Change<P, T>,
   agreed: Agreed<P>,
 ): Promise<T> {
-  const { run, claims, checkVersions } = openChangeRun(context, locked, change, agreed);
+  const { run, claims, saves, checkVersions } = openChangeRun(context, locked, change, agreed);
   const { effects } = run;
   // A missing talosctl must not stop a change halfway.
   if (hasEffect(effects, ...CONFIGURING, "rotate", "repair-members", "take-over"))
@@ -45,11 +46,18 @@ export async function applyChange<P extends ChangePlan, T>(
   await trySuccessors(run, agreed.plan);
   await saveOwnKeys(run, agreed.keys);
   await saveLiteralsBeforeLoss(run, effects);
-  if (change.urgency?.limits === undefined && hasEffect(effects, "shut-down")) await recordVolumes(run);
+  if (change.urgency?.limits === undefined && hasEffect(effects, "shut-down")) {
+    const { nodes, backup } = run.castle;
+    const isTotal = selectAffected(nodes, effects, "shut-down").length === nodes.length;
+    await recordVolumes(run, isTotal ? backup.volumes : undefined);
+  }
+  if (agreed.plan.savesLater !== true) await run.save();
+  if (hasEffect(effects, "delete-etcd")) await recordWipe(run);
   await claims.hold(effects);
 
-  const apply = () => change.apply(run, agreed.plan).catch(claims.explain);
+  const apply = () => change.apply(run, agreed.plan).catch(saves.releaseAfter).catch(claims.explain);
   const result = await withSavedSecrets(context, run, change.secrets, apply);
+  await saves.releaseReplaced();
 
   await Promise.all([
     updateScheduleAfter({ ...context, report: run.report, signal: run.signal }, run, agreed.schedule),
@@ -71,9 +79,11 @@ function openChangeRun<P extends ChangePlan, T>(
 ) {
   const locked = { ...opened, confirm: change.confirm };
   const effects = [...review.effects];
+  let shown = review;
+  const show = (changes: Partial<ChangeReview>) => context.showPlan?.((shown = { ...shown, ...changes }));
+  const saves = createSaves(context, locked, effects, (saved) => show({ saved }));
   const claims = createRecovery(context, locked, effects, (added) => {
-    if (added.effects.some(isDestructive))
-      context.showPlan?.({ ...review, effects: [...effects, ...added.effects] });
+    if (added.effects.some(isDestructive)) show({ effects: [...shown.effects, ...added.effects] });
     return ask(added);
   });
   const checkVersions = async (checked: readonly Effect[]) =>
@@ -87,15 +97,18 @@ function openChangeRun<P extends ChangePlan, T>(
     const added = { effects: [...(change.effects ?? []), ...more], finishes: () => true };
     await checkVersions(added.effects);
     const found = await reviewPlan(context, locked, added);
-    effects.push(...subtractEffects(found.effects, effects));
-    context.showPlan?.({ ...review, effects, refusals: found.refusals });
+    const fresh = subtractEffects(found.effects, effects);
+    effects.push(...fresh);
+    show({ effects: [...shown.effects, ...fresh], refusals: found.refusals });
     await ask(found);
     await trySuccessors(locked, added);
-    await claims.hold(found.effects);
+    await claims.hold([...found.effects, ...(await saves.save(found))]);
   };
+  const save = async () => void (await saves.save(review));
   return {
-    run: { ...locked, effects, recheck, extendPlan, recovery: claims.recovery },
+    run: { ...locked, effects, recheck, extendPlan, save, stopped: saves.stopped, recovery: claims.recovery },
     claims,
+    saves,
     checkVersions,
   };
 }

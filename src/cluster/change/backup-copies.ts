@@ -8,7 +8,7 @@ import { describeOrigin, isSameOrigin, nameHypervisor, type Origin } from "../ba
 import { readOrigin } from "../backup/files/rotated-secrets.ts";
 import { createSnapshotApi } from "../backup/files/snapshot/objects.ts";
 import type { BackupStorage } from "../backup/files/storage/storage.ts";
-import { readBackups } from "../backup/files/stored-backups.ts";
+import { isReplaced, readBackups } from "../backup/files/stored-backups.ts";
 import {
   addStoredAccess,
   type BackupLocation,
@@ -81,7 +81,7 @@ export async function listOwnCopies(
   named?: Origin,
 ) {
   const { castle } = context;
-  const stored = await readBackups(storage, castle.name);
+  const stored = (await readBackups(storage, castle.name)).filter((one) => !isReplaced(one));
   const identity = stored[0] && (await loadUserIdentity(context, stored[0].name).catch(ignoreFailure));
   const described =
     identity === undefined ? stored : await completeBackups(storage, stored, { identity, saves: false });

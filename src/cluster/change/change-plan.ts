@@ -32,6 +32,10 @@ export interface ChangePlan {
   readonly backupVolumes?: VolumeList | undefined;
   /** Longhorn may delete the volumes that are newer than that backup. */
   readonly mayDeleteOrphans?: boolean;
+  /** The command calls `run.save` itself, because the pods can run during its first steps. */
+  readonly savesLater?: boolean;
+  /** An interrupted run has saved what this one destroys, and has left a cluster that may not respond. */
+  readonly hasSaved?: boolean;
   /** Set if --yes is not enough to lose volumes. @param losses completes "This would …" */
   readonly refuseLoss?: ((losses: string) => CastleError) | undefined;
 }

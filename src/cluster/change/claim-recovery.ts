@@ -56,7 +56,7 @@ export function createRecovery(
     const decisions = await decide(candidates.filter((one) => !isPlanned(one)));
     for (const { claim, error } of decisions) if (error !== undefined) errors.set(claim, error);
     const added = listRestoreEffects(decisions);
-    await agree({ effects: added, refusals: [], ...describeDecisions(decisions, added) });
+    await agree({ effects: added, refusals: [], ...describeDecisions(decisions, added, run.now()) });
     effects.unshift(...added);
   };
 
@@ -122,8 +122,9 @@ export function createRecovery(
   };
 
   /** Says why pods wait after a command has failed, for example at its drain. */
-  const explain = (error: unknown): never => {
-    const names = placed
+  const explain = async (error: unknown): Promise<never> => {
+    const held = placed.length > 0 && (await queryRunningCluster(run, listRecoveries).catch(() => undefined));
+    const names = (held || placed)
       .map(({ claim }) => formatClaim(claim))
       .filter((claim) => !recovery.checked.has(claim));
     if (names.length > 0)

@@ -1,6 +1,6 @@
 import type { WalArchive } from "../backup/files/contents.ts";
 import { findFullerCopy } from "../backup/files/copies.ts";
-import type { CastleError } from "../../support/errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import type { Effect } from "../infrastructure/effects.ts";
 import { listOverwrites, toRestoreEffect } from "../backup/recovery/restore-effects.ts";
@@ -51,8 +51,10 @@ export async function decideRestores(
 
 async function decide(open: OpenCopies, candidate: Candidate): Promise<Omit<Decision, "claim">> {
   const { saved, recovery } = candidate;
+  // One that is waiting for a backup's data may have nothing to save.
+  if (candidate.isSaving === true && recovery === undefined) return {};
   const archive = findOwnArchive(saved?.walArchive);
-  const isRequested = recovery?.source !== undefined || recovery?.overwrites === true;
+  const isRequested = (recovery?.source ?? recovery?.save) !== undefined || recovery?.overwrites === true;
   if (archive !== undefined && !isRequested) return { archive };
   let chosen: Awaited<ReturnType<typeof choose>>;
   try {
@@ -70,12 +72,18 @@ async function decide(open: OpenCopies, candidate: Candidate): Promise<Omit<Deci
 }
 
 async function choose(open: OpenCopies, { claim, saved, recovery }: Candidate) {
-  const { backup, source, snapshot } = recovery ?? {};
+  const { source, save } = recovery ?? {};
+  const { backup, snapshot } = (recovery?.snapshot === undefined ? save : undefined) ?? recovery ?? {};
   const { copies = [] } = (await openForSnapshot(open, backup, snapshot)) ?? {};
   const named = copies.find((one) =>
     snapshot === undefined ? one.claim === source : one.snapshot === snapshot,
   );
   if (named !== undefined) return { copy: { ...named, foreignOrigin: undefined } };
+  if (snapshot !== undefined && snapshot === save?.snapshot)
+    throw new CastleError("backup/not-found", {
+      message: `${backup} lacks the snapshot ${snapshot.slice(0, 8)}, in which ${claim} was saved`,
+      hint: "castle backup list",
+    });
   const select = (all: readonly Copy[]) =>
     saved === undefined
       ? all.find((one) => one.claim === claim || one.covers?.includes(claim))
@@ -105,8 +113,9 @@ const SYSTEM_DISK = new Set(["/", "/var"]);
 /** The claims in these effects get a hold. */
 export function listRestoreEffects(decisions: readonly Decision[]): readonly Effect[] {
   const waiting = decisions.filter(
-    ({ archive, copy, error, isListed, waits }) =>
+    ({ archive, copy, error, isListed, isSaving, waits }) =>
       (copy ?? archive) !== undefined ||
+      isSaving === true ||
       waits === "always" ||
       isListed === true ||
       (waits !== undefined && error !== undefined),
@@ -123,9 +132,9 @@ export function listRestoreEffects(decisions: readonly Decision[]): readonly Eff
     ...held.map(({ claim, copy, recovery, isErased }): Effect => {
       if (copy === undefined) return { kind: "check-volume", claim };
       const isGone = isErased?.(copy.node) === true && SYSTEM_DISK.has(copy.source?.mountPoint ?? "");
-      return toRestoreEffect(claim, copy, locateBackup(copy), {
-        ifEmpty: !isGone && recovery?.overwrites !== true,
-      });
+      const ifEmpty = !isGone && recovery?.overwrites !== true;
+      const restore = toRestoreEffect(claim, copy, locateBackup(copy), { ifEmpty });
+      return ifEmpty && copy.snapshot === recovery?.save?.snapshot ? { ...restore, isSaved: true } : restore;
     }),
     ...listOverwrites(recoveries),
     ...held.flatMap(({ claim, isExcluded: isGivenUp, leftVolume }): Effect[] =>

@@ -23,10 +23,24 @@ export const changePlan = z
         ifEmpty: z.literal(true).optional(),
         deferred: z.literal(true).optional(),
         origin: optional,
+        isSaved: z.literal(true).optional(),
+        isRetained: z.literal(true).optional(),
       }),
     ),
     refusals: z.array(z.object({ code: z.string(), message: z.string(), hint: optional })),
     notes: z.array(z.string()),
+    saved: z
+      .array(
+        z.object({
+          claim: z.string(),
+          snapshot: z.string(),
+          taken: z.string(),
+          backup: z.string(),
+          undo: optional.describe("For an overwritten claim: the command that brings this data back"),
+        }),
+      )
+      .optional()
+      .describe("The snapshots that the command, or an interrupted one, has taken before it destroyed their volumes"),
     variables,
   })
   .optional()

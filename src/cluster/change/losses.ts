@@ -15,6 +15,8 @@ import {
   type LocatedVolume,
   locateVolumes,
 } from "../volumes/locations.ts";
+import { type HostFolder, listHostFolders } from "../volumes/host-folders.ts";
+import { DISK_PATH } from "../../manifests/platform/storage/layout.ts";
 import { type DiskLayout, listSurvivingMounts, losesKeys, readLayouts } from "./disk-layout.ts";
 import { isGoneWith, listEmptied } from "./lost-claims.ts";
 import type { ChangeReview } from "./review.ts";
@@ -27,9 +29,10 @@ interface Erasure {
   readonly mounts: Promise<ReadonlyMap<string, readonly string[]>>;
 }
 
-interface Losses extends ChangeReview {
+export interface Losses extends ChangeReview, Pick<Erasure, "erased"> {
   /** The lost volumes of claims, except for those on castle's data disks. */
   readonly volumes: readonly LocatedVolume[];
+  readonly folders: readonly HostFolder[];
 }
 
 /** The volumes and disks that a plan's wipes and deletions destroy. */
@@ -64,8 +67,9 @@ export async function findLosses(
   );
   const disks =
     run === undefined || deleted.length === 0 ? Promise.resolve([]) : findExtraDisks(run, deleted);
-  const [volumes, orphans, locked, refusals] = await Promise.all([
+  const [volumes, folders, orphans, locked, refusals] = await Promise.all([
     findLostVolumes(context, run, plan, { erased, mounts }),
+    findLostFolders(run, { erased, mounts }, gone),
     findOrphanedVolumes(context, run, plan),
     layouts.then((all) => findLockedVolumes(all, findLoss)),
     collectProblems(() => disks),
@@ -75,9 +79,11 @@ export async function findLosses(
     .filter(({ volume }) => !kept.has(volume))
     .map(({ volume, ...place }): Effect => ({ kind: "delete-disk", disk: volume, ...place }));
   return {
-    effects: [...volumes.effects, ...orphans.effects, ...locked.effects, ...lostDisks],
+    effects: [...volumes.effects, ...orphans.effects, ...locked.effects, ...lostDisks, ...folders.map(toFolderLoss)],
     notes: [...volumes.notes, ...orphans.notes, ...locked.notes],
     volumes: volumes.volumes,
+    folders,
+    erased,
     refusals,
   };
 }
@@ -106,7 +112,7 @@ async function findLostVolumes(
   run: CastleRun | undefined,
   { effects, backupVolumes }: ChangePlan,
   { erased, mounts }: Erasure,
-): Promise<Omit<Losses, "refusals">> {
+): Promise<Pick<Losses, "effects" | "notes" | "volumes">> {
   const { nodes } = (run ?? context).castle;
   const isTotal = hasEffect(effects, "delete-etcd") || nodes.every(({ name }) => erased.includes(name));
   const emptied = effects.flatMap((effect) => (effect.kind === "delete-data-disk" ? effect.node : []));
@@ -133,6 +139,29 @@ async function findLostVolumes(
     notes: [`${problem}, ${origin}.`, ...notes],
     volumes: onNodes,
   };
+}
+
+/** A wipe leaves the user volumes below /var/mnt, and a data disk also outlives its machine. */
+async function findLostFolders(
+  run: CastleRun | undefined,
+  { erased, mounts }: Erasure,
+  deleted: readonly { readonly name: string }[],
+): Promise<readonly HostFolder[]> {
+  if (run === undefined || erased.length === 0) return [];
+  const { volumes } = run.castle.backup;
+  const query = queryRunningCluster(run, (api, signal) => listHostFolders(api, volumes, signal));
+  const [folders = [], kept] = await Promise.all([query.catch(ignoreFailure), mounts]);
+  const listKept = (node: string) => [
+    deleted.some(({ name }) => name === node) ? DISK_PATH : "/var/mnt",
+    ...(kept.get(node) ?? []),
+  ];
+  return folders.filter((folder) =>
+    erased.some((node) => node === (folder.node ?? node) && !isBelow(folder, listKept(node))),
+  );
+}
+
+function toFolderLoss({ workload, node, path }: HostFolder): Effect {
+  return { kind: "lose-folder", name: workload, folder: path, ...(node !== undefined && { node }) };
 }
 
 const advise = (claim: string) => `If a newer backup has it: castle volumes restore ${claim}.`;

@@ -1,7 +1,6 @@
 import type { SavedClaim } from "../backup/files/contents.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { Nodes } from "../../clients/kubernetes/model/core.ts";
-import { isReady } from "../../clients/kubernetes/model/meta.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
 import { readProtection } from "../backup/protection.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
@@ -32,8 +31,8 @@ export interface Candidate {
   readonly waits?: "always" | "if-unknown" | undefined;
   /** The plan counts it as lost, and says whether it returns. */
   readonly isLost?: boolean;
-  /** Its node is running, so its data could still be saved. */
-  readonly isReachable?: boolean;
+  /** The command saves it first, so no earlier backup is looked for. */
+  readonly isSaving?: boolean;
   /** Whether nothing can be left of a folder on the system disk, given the node on which its backup was read. */
   readonly isErased?: (node: string) => boolean;
   /** It is only affected if its backup was read on one of these nodes. */
@@ -96,7 +95,6 @@ export async function findCandidates(
   const erased = selectAffected(castle.nodes, effects.filter(isDestructive), "delete-machine", "EPHEMERAL");
   const isErased = (node: string) => erased.some(({ name }) => name === node) && !missing.includes(node);
   const former = nodes.filter(({ metadata }) => emptied.includes(metadata.name));
-  const running = former.filter(isReady).map(({ metadata }) => metadata.name);
   const findVolume = ({ claim }: SavedClaim) =>
     affected.find(({ volume }) => volume === claim.spec.volumeName);
   const describe = (saved: SavedClaim, volume: LocatedVolume): Candidate => {
@@ -111,7 +109,6 @@ export async function findCandidates(
       saved,
       waits: isSelected ? (isGoneWith(volume, emptied) ? "always" : "if-unknown") : undefined,
       isLost: isLost(volume) || isGoneWith(volume, emptied),
-      isReachable: isLost(volume) && running.some((node) => places?.includes(node) ?? true),
       isErased: (node) =>
         isLost(volume) && volume.path !== undefined && !isShared && (places ?? [node]).every(isErased),
       // A node that is only added has never had any data.

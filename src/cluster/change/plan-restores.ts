@@ -1,20 +1,19 @@
 import type { CastleContext } from "../context/context.ts";
 import { openSecretStore } from "../context/secret-store.ts";
-import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { type Effect, findRestore, hasEffect, selectAffected } from "../infrastructure/effects.ts";
 import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
-import { findEtcdWithoutClaims, listAwaitedClaims } from "../backup/recovery/saved-claims.ts";
+import { findEtcdWithoutClaims, findSave, listAwaitedClaims, readLastWipe } from "../backup/recovery/saved-claims.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import type { OpenCopies } from "../backup/volumes/claims/copies.ts";
 import { describeSource } from "../backup/volumes/claims/data-sources.ts";
 import { nameSaved } from "../backup/volumes/claims/definitions.ts";
+import { formatAge } from "../volumes/claim-text.ts";
 import type { LocatedVolume } from "../volumes/locations.ts";
-import { describeArchives, refuseUnrecoverable } from "./archived-databases.ts";
+import { describeArchives } from "./archived-databases.ts";
 import { createCopyReader } from "./backup-copies.ts";
-import { checkCopies } from "./check-copies.ts";
 import { type Decision, decideRestores, listRestoreEffects } from "./decide-restores.ts";
 import { type Candidate, findCandidates, listEmptied } from "./lost-claims.ts";
 import type { ChangeReview } from "./review.ts";
@@ -53,22 +52,21 @@ export async function planRestores(
     (isNewEtcd && (run !== undefined || lost.length > 0)
       ? await listSavedCandidates(store, open, lost)
       : lost.map(({ claim, storageClass }) => ({ claim, storageClass, isLost: true })));
-  // An unfinished restore ends with its etcd.
-  const current = candidates.map((one): Candidate => (isNewEtcd ? { ...one, recovery: undefined } : one));
-  const decisions = await checkCopies(
-    context,
-    await decideRestores(open, castle.backup.volumes, current),
-    lost.length > 0,
-  );
+  const saving = new Set(effects.flatMap((one) => (one.kind === "save-volume" ? one.claim : [])));
+  const current = candidates.map((one): Candidate => {
+    const { recovery } = one;
+    const isSaving = saving.has(one.claim);
+    // An unfinished restore ends with its etcd, but the save before it does not.
+    const lasting = recovery?.save && { saved: recovery.saved, save: recovery.save };
+    return { ...one, isSaving, recovery: isNewEtcd ? lasting : recovery };
+  });
+  const decisions = await decideRestores(open, castle.backup.volumes, current);
   const restores = listRestoreEffects(decisions)
     // A new etcd has no holds. Which claims wait in it is decided once it runs.
     .filter(({ kind }) => !isNewEtcd || kind === "restore-volume")
+    .filter((one) => one.kind !== "check-volume" || !saving.has(one.claim))
     .map((one) => (one.kind === "restore-volume" && !runsUp ? { ...one, deferred: true as const } : one));
-  return {
-    effects: restores,
-    ...describeDecisions(decisions, restores),
-    refusals: runsUp ? [...refuseUnopened(decisions), ...refuseUnrecoverable(decisions)] : [],
-  };
+  return { effects: restores, ...describeDecisions(decisions, restores, context.now()), refusals: [] };
 }
 
 /** Undefined: the API does not respond. */
@@ -103,9 +101,13 @@ async function listSavedCandidates(
 ): Promise<readonly Candidate[]> {
   const isExpected = lost.length > 0 || (await store.get("volumes-key").catch(ignoreFailure)) !== undefined;
   const copies = isExpected ? await open().catch(ignoreFailure) : undefined;
+  const saves = await readLastWipe({ store }).catch(ignoreFailure);
   const awaited = ((await listAwaitedClaims({ store }, copies).catch(ignoreFailure)) ?? [])
     .filter(({ place }) => place !== "data-disk")
-    .map((saved) => ({ claim: nameSaved(saved), saved, isLost: saved.place === undefined }));
+    .map((saved): Candidate => {
+      const save = findSave(saves, nameSaved(saved), copies);
+      return { claim: nameSaved(saved), saved, isLost: saved.place === undefined, recovery: save && { saved, save } };
+    });
   const others = lost.filter(
     ({ claim }) => copies === undefined && awaited.every((one) => one.claim !== claim),
   );
@@ -116,12 +118,13 @@ async function listSavedCandidates(
 export function describeDecisions(
   decisions: readonly Decision[],
   effects: readonly Effect[],
+  now: Date,
 ): Required<Pick<ChangeReview, "notes" | "differences" | "alternatives">> {
   const fates = new Map<string, readonly string[]>();
   for (const decision of decisions) {
     const fate =
       decision.isLost === true || decision.recovery !== undefined
-        ? describeFate(decision, effects)
+        ? describeFate(decision, effects, now)
         : undefined;
     if (fate !== undefined) fates.set(fate, [...(fates.get(fate) ?? []), decision.claim]);
   }
@@ -157,15 +160,21 @@ export function describeDecisions(
 
 /** Returns a sentence on what happens to the claim's data, with the placeholder CLAIMS for the names. */
 function describeFate(
-  { claim, error, isListed, isExcluded, recovery, leftVolume }: Decision,
+  { claim, error, isListed, isExcluded, isSaving, recovery, leftVolume }: Decision,
   effects: readonly Effect[],
+  now: Date,
 ) {
   const restore = findRestore(effects, claim);
+  if (restore?.isSaved === true) return `The data of CLAIMS returns with every write, as saved at ${restore.taken}.`;
+  if (isSaving === true && restore === undefined) return undefined;
   if (restore !== undefined) {
-    if (restore.ifEmpty === undefined && recovery?.overwrites === true)
-      return `An interrupted command was replacing the data of CLAIMS with the backup of ${restore.taken}; what was written since then is lost.`;
+    const age = formatAge(restore.taken, now);
+    if (restore.ifEmpty === undefined && recovery?.overwrites === true) {
+      const rest = recovery.save === undefined ? "is lost" : `is in ${recovery.save.backup}`;
+      return `An interrupted command was replacing the data of CLAIMS with the backup of ${restore.taken}; what was written since then ${rest}.`;
+    }
     const condition = restore.ifEmpty ? ", unless it has survived" : "";
-    return `The data of CLAIMS returns from the backup of ${restore.taken}${condition}; what was written since then is not in it.`;
+    return `The data of CLAIMS returns from the backup of ${restore.taken} (${age})${condition}; what was written since then is not in it.`;
   }
   if (isExcluded === true && leftVolume !== undefined)
     return `The interrupted restore of CLAIMS is canceled, because backup.volumes excludes it. It has left its former PersistentVolume ${leftVolume}, which castle does not delete, and may start empty.`;
@@ -177,20 +186,4 @@ function describeFate(
   return isListed === true
     ? `The data of CLAIMS does not return, because its backup cannot be opened: ${error.message}.`
     : `It is unknown whether a backup has the data of CLAIMS: ${error.message}.`;
-}
-
-/** Refuses to destroy the data of a running claim whose backup is listed but cannot be opened. */
-function refuseUnopened(decisions: readonly Decision[]): readonly CastleError[] {
-  const unopened = decisions.filter(({ isListed, isReachable }) => isListed === true && isReachable === true);
-  const error = unopened[0]?.error;
-  if (error === undefined) return [];
-  const claims = unopened.map(({ claim }) => claim);
-  return [
-    new CastleError(error.code, {
-      message: `This would destroy the data of ${claims.join(", ")}, whose backup cannot be opened: ${error.message}`,
-      hint: `${error.hint ?? "castle backup list"}. To lose the data instead, add the claims to backup.volumes.exclude`,
-      details: { claims },
-      cause: error,
-    }),
-  ];
 }

@@ -3,14 +3,16 @@ import type { CastleContext } from "../context/context.ts";
 import { collectProblems } from "../context/preflight.ts";
 import type { CastleError } from "../../support/errors/castle-error.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
-import { describeEffects, type ShownPlan } from "../infrastructure/effects.ts";
+import { describeEffects, type Effect, findRestore, type ShownPlan } from "../infrastructure/effects.ts";
 import { runForCastle } from "../node/spec-edit.ts";
 import type { ChangePlan } from "./change-plan.ts";
 import { findDifferences } from "./differences.ts";
 import { findRefusals } from "./guards.ts";
-import { findLosses } from "./losses.ts";
+import { findLosses, type Losses } from "./losses.ts";
 import { assertBackupsListable } from "./lost-disks.ts";
 import { planRestores } from "./plan-restores.ts";
+import { planSaves } from "./plan-saves.ts";
+import { describeBackupAges } from "./backup-ages.ts";
 import { reviewValues } from "./values.ts";
 
 export interface ChangeReview extends ShownPlan {
@@ -32,23 +34,21 @@ export async function reviewPlan(
 ): Promise<ChangeReview> {
   const existing = run && plan.before ? runForCastle(run, { castle: plan.before }) : run;
   const losing = findLosses(context, existing, plan);
-  const [guarded, losses, restores, unlistable, values, lacks = { notes: [], effects: [] }] =
+  const [guarded, losses, data, unlistable, values, lacks = { notes: [], effects: [] }] =
     await Promise.all([
       existing === undefined ? (plan.refusals ?? []) : findRefusals(existing, plan),
       losing,
-      losing.then(({ effects, volumes }) =>
-        planRestores(context, existing, [...plan.effects, ...effects], volumes),
-      ),
+      losing.then((found) => reviewData(context, existing, plan, found)),
       collectProblems(() => existing && assertBackupsListable(context, existing, plan.effects)),
       reviewValues(context, existing, plan.isEmpty === true ? [] : plan.effects),
       existing && findDifferences(existing, plan),
     ]);
-  const differences = [...lacks.notes, ...(restores.differences ?? [])];
-  const lost = describeEffects(losses.effects.filter(({ kind }) => kind !== "orphan-volume")).join(", and ");
+  const differences = [...lacks.notes, ...(data.differences ?? [])];
+  const lost = describeEffects(data.losses.filter(({ kind }) => kind !== "orphan-volume")).join(", and ");
   const refusals = [
     ...guarded,
     ...losses.refusals,
-    ...restores.refusals,
+    ...data.refusals,
     ...unlistable,
     ...(lost !== "" && plan.refuseLoss ? [plan.refuseLoss(lost)] : []),
   ];
@@ -56,14 +56,39 @@ export async function reviewPlan(
     ...values,
     effects: [
       ...plan.effects,
-      ...losses.effects,
-      ...restores.effects,
+      ...data.losses,
+      ...data.effects,
       ...values.effects,
       ...lacks.effects,
     ].filter((effect, index, all) => all.findIndex((other) => isDeepStrictEqual(effect, other)) === index),
     refusals: [...new Map(refusals.map((refusal) => [refusal.message, refusal])).values()],
-    notes: [...(plan.notes ?? []), ...losses.notes, ...restores.notes, ...values.notes, ...lacks.notes],
-    alternatives: restores.alternatives ?? [],
+    notes: [...(plan.notes ?? []), ...losses.notes, ...data.notes, ...values.notes, ...lacks.notes],
+    alternatives: data.alternatives ?? [],
+    ...(data.saved?.length && { saved: data.saved }),
     ...(differences.length > 0 && { differences }),
+  };
+}
+
+/** What is saved, what returns, and the `losses` that remain. */
+async function reviewData(
+  context: CastleContext,
+  run: CastleRun | undefined,
+  plan: ChangePlan,
+  found: Losses,
+): Promise<ChangeReview & { readonly losses: readonly Effect[] }> {
+  const saves = await planSaves(context, run, plan, found);
+  const all = [...plan.effects, ...found.effects, ...saves.effects];
+  const restores = await planRestores(context, run, all, found.volumes);
+  const losses = found.effects.filter((one) => one.kind !== "lose-volume" || !saves.safe.includes(one.claim));
+  const unsaved = [...plan.effects, ...losses].flatMap((one) =>
+    one.kind === "lose-volume" && findRestore(restores.effects, one.claim) === undefined ? one.claim : [],
+  );
+  return {
+    ...restores,
+    losses,
+    saved: saves.saved,
+    effects: [...saves.effects, ...restores.effects],
+    refusals: saves.refusals,
+    notes: [...saves.notes, ...restores.notes, ...(await describeBackupAges(context, unsaved))],
   };
 }

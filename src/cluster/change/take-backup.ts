@@ -16,6 +16,7 @@ import {
   openSecrets,
   previewRetention,
 } from "../backup/create-backup.ts";
+import type { SaveRequest } from "../backup/save/save-request.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { expandValues } from "../../spec/locked-files.ts";
@@ -31,6 +32,10 @@ export interface BackupOptions {
   readonly keepDays?: number;
 }
 
+interface BackupRequest extends BackupOptions {
+  readonly save?: SaveRequest;
+}
+
 /**
  * Writes a backup, and deletes those that the retention rules no longer keep.
  * @param run the operation that the backup is part of, if any
@@ -38,7 +43,7 @@ export interface BackupOptions {
  */
 export async function takeBackup(
   context: CastleContext,
-  options: BackupOptions,
+  { save, ...options }: BackupRequest,
   run?: CastleRun,
 ): Promise<BackupLocation & CreatedBackup> {
   const { castle, text: spec, report, now, signal } = run === undefined ? context : { ...context, ...run };
@@ -46,7 +51,7 @@ export async function takeBackup(
   const infrastructure = run?.infrastructure ?? (await requireInfrastructure(context));
   if (run === undefined) await checkSecrets(context);
   const store = run?.store ?? openSecretStore(context, report);
-  await openSecrets({ castle, infrastructure, store, signal });
+  await openSecrets({ castle, infrastructure, store, signal, save });
   await prepareSftp(context, store, storage);
   const created = await createBackup({
     castle,
@@ -56,7 +61,8 @@ export async function takeBackup(
     spec,
     identity: await loadUserIdentity(context),
     storage,
-    retention,
+    retention: save === undefined ? retention : {},
+    save,
     report,
     now,
     signal,
@@ -66,7 +72,7 @@ export async function takeBackup(
   await (openStoreFile(context)?.archive() ?? recordRecipient(context, store, true));
   const recovery = formatRecoveryList(await takeRecoveryList(context, storage.description));
   if (recovery.length > 0) report({ type: "warning", message: recovery.join("\n") });
-  if (isUsual) await ping({ castle, report, signal }, created);
+  if (isUsual && save === undefined) await ping({ castle, report, signal }, created);
   return { ...created, storage };
 }
 

@@ -9,6 +9,8 @@ import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { homeOf } from "../infrastructure/home.ts";
 import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
 import type { Infrastructure } from "../infrastructure/infrastructure.ts";
+import type { VolumeSelection } from "../../spec/castle.ts";
+import { listHostFolders } from "../volumes/host-folders.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { parseJson } from "../../support/json.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
@@ -20,20 +22,49 @@ import {
   type VolumeList,
 } from "../volumes/locations.ts";
 
-const recordShape = z.object({ at: z.string(), volumes: z.array(locatedVolumeShape) });
+const recordShape = z.object({
+  at: z.string(),
+  volumes: z.array(locatedVolumeShape),
+  /** `stopped`: no other data can have come since. `wiped`: a command has saved it, or was allowed to lose it. */
+  state: z.enum(["stopped", "wiped"]).optional(),
+});
+
+type VolumeRecord = z.infer<typeof recordShape>;
+type RecordRun = Pick<CastleRun, "home" | "infrastructure" | "store" | "now" | "signal">;
 
 /** Milliseconds: the record must not delay a command whose cluster does not respond. */
 const RECORD_TIMEOUT_MS = 2_000;
 
-/** Saves where the volumes are, for a time when the API is down. If it is down now, the earlier record stays. */
-export async function recordVolumes(
-  run: Pick<CastleRun, "home" | "infrastructure" | "store" | "now" | "signal">,
-): Promise<void> {
-  const volumes = await queryRunningCluster(run, (api, signal) =>
-    locateVolumes(api, abortAfter(signal, RECORD_TIMEOUT_MS)),
-  ).catch(ignoreFailure);
-  if (volumes !== undefined)
-    await writeFileAtomic(run.home.volumes, JSON.stringify({ at: run.now().toISOString(), volumes }));
+/**
+ * Saves where the volumes are, for a time when the API is down. If it is down now, the earlier record stays.
+ * @param stopping the selection of a cluster whose nodes all shut down next
+ */
+export async function recordVolumes(run: RecordRun, stopping?: VolumeSelection): Promise<void> {
+  const found = await queryRunningCluster(run, async (api, signal) => {
+    const volumes = await locateVolumes(api, abortAfter(signal, RECORD_TIMEOUT_MS));
+    // The record has no place for a hostPath folder.
+    const isComplete = stopping && (await listHostFolders(api, stopping, signal)).every((one) => one.isExcluded);
+    return { volumes, ...(isComplete && { state: "stopped" as const }) };
+  }).catch(ignoreFailure);
+  if (found !== undefined) await writeRecord(run, { at: run.now().toISOString(), ...found });
+}
+
+/** Lets a command that is interrupted during a wipe of all nodes go on, although it can no longer ask the cluster. */
+export async function recordWipe(run: RecordRun): Promise<void> {
+  const { at = run.now().toISOString(), volumes = [] } = (await readRecord(run.home)) ?? {};
+  await writeRecord(run, { at, volumes, state: "wiped" });
+}
+
+export async function readRecordedState(context: CastleContext): Promise<VolumeRecord["state"]> {
+  return (await readRecord(homeOf(context.folder, context.castle.name)))?.state;
+}
+
+async function readRecord(home: CastleRun["home"]): Promise<VolumeRecord | undefined> {
+  return recordShape.safeParse(parseJson(await readFile(home.volumes, "utf8").catch(() => ""))).data;
+}
+
+function writeRecord({ home }: RecordRun, record: VolumeRecord): Promise<void> {
+  return writeFileAtomic(home.volumes, JSON.stringify(record));
 }
 
 /** The same for a command that only reads, and so also works in a folder that it cannot write to. */
@@ -54,8 +85,7 @@ export async function recallVolumes(
   context: CastleContext,
   given?: VolumeList,
 ): Promise<readonly VolumeList[]> {
-  const text = await readFile(homeOf(context.folder, context.castle.name).volumes, "utf8").catch(() => "");
-  const { data } = recordShape.safeParse(parseJson(text));
+  const data = await readRecord(homeOf(context.folder, context.castle.name));
   return [data && { source: "record" as const, ...data }, given ?? (await readNewestList(context))]
     .filter((one) => one !== undefined)
     .toSorted((one, other) => Date.parse(other.at) - Date.parse(one.at));

@@ -9,7 +9,7 @@ import { cacheReads } from "../backup/files/storage/listed-files.ts";
 import { parseSftpAddress } from "../backup/files/storage/sftp/address.ts";
 import { createSftpStorage } from "../backup/files/storage/sftp/sftp.ts";
 import type { BackupStorage } from "../backup/files/storage/storage.ts";
-import { findLastDrill, type StoredBackup } from "../backup/files/stored-backups.ts";
+import { findLastDrill, isReplaced, type StoredBackup } from "../backup/files/stored-backups.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import type { SecretStore } from "../../clients/secrets/store.ts";
@@ -143,7 +143,7 @@ export async function findBackup(
 }
 
 /**
- * Leaves out the backups that only their name selects: other clusters', and misdated ones.
+ * Leaves out the backups that only their name selects: other clusters', misdated ones, and those of overwritten data.
  * Of the rest, the cluster's own come first.
  * @param cluster this cluster's ID, if it is known
  */
@@ -153,7 +153,7 @@ export function selectBackups(
   cluster?: string,
 ): readonly StoredBackup[] {
   const reader = { hypervisor: nameHypervisor(castle), cluster };
-  const selectable = backups.filter(({ origin }) => isSelectable(origin, reader));
+  const selectable = backups.filter((one) => isSelectable(one.origin, reader) && !isReplaced(one));
   return sortByOrigin(selectOrdered(selectable, now(), reader), reader);
 }
 
@@ -226,8 +226,10 @@ export function openStorageAt(
 export function summarizeBackups(listing: BackupListing, claims: readonly ClaimState[]): BackupsExamination {
   if ("unreachable" in listing) return listing;
   const { place } = listing;
-  // Those that are newer than the first are another cluster's.
-  const backups = listing.backups.filter(({ taken }) => taken <= (listing.backups[0]?.taken ?? taken));
+  // Those that are newer than the first are another cluster's. A save has only some volumes.
+  const backups = listing.backups.filter(
+    ({ taken, origin }) => taken <= (listing.backups[0]?.taken ?? taken) && origin?.save === undefined,
+  );
   const proofs = backups.flatMap(({ proof }) => (proof === undefined ? [] : Date.parse(proof.at)));
   const proved = backups.find(({ proof }) => proof !== undefined);
   const lacking = [

@@ -28,6 +28,8 @@ export interface HostContext {
   readonly insecureRegistries?: readonly string[];
   /** Minor releases such as talos-1.15, from --allow-untested. */
   readonly allowedUntested?: readonly string[];
+  /** From --accept-data-loss. Undefined: the command has no such flag. */
+  readonly acceptsDataLoss?: boolean | undefined;
   /** For an SFTP server, instead of those in the secret store. */
   readonly sshKeys?: Partial<SshKeys>;
   /** Asks the user a yes-or-no question. Undefined without a terminal. */

@@ -41,6 +41,7 @@ const CLUSTER_ACTIONS = {
 
 /** Each is followed by the names of volumes. */
 const VOLUME_ACTIONS = {
+  "save-volume": "first back up these volumes, and stop their pods:",
   "lose-volume": "lose the persistent volumes",
   "lose-volume-copy": "delete one copy of the volumes",
   "overwrite-volume": "overwrite the volumes",
@@ -64,6 +65,14 @@ export interface RestoreEffect {
   readonly deferred?: true;
   /** Describes the writer of the snapshot, if that is another cluster or hypervisor. */
   readonly origin?: string;
+  /** A command took the snapshot after it had stopped the claim's pods, so it has every write. */
+  readonly isSaved?: true;
+}
+
+/** A snapshot that a command took before it destroyed the claim's volume. */
+export interface SavedVolume extends Pick<RestoreEffect, "claim" | "snapshot" | "taken" | "backup"> {
+  /** For an overwritten claim: the command that brings this data back. */
+  readonly undo?: string;
 }
 
 /** One thing that a command does. Guards, the question, and `--dry-run` work from these alone. */
@@ -88,6 +97,8 @@ export type Effect =
   | { readonly kind: "replace-value"; readonly name: string }
   /** `name` is a job, a rule, or the like, which the hypervisor deletes with the machine, and the next one does not get. */
   | { readonly kind: "lose-membership"; readonly node: string; readonly name: string }
+  /** `name` is the workload that has this `hostPath` folder. Its node may be unknown. */
+  | { readonly kind: "lose-folder"; readonly name: string; readonly folder: string; readonly node?: string }
   | RestoreEffect
   | { readonly kind: "lose-user-volume"; readonly node: string; readonly volume: string }
   | {
@@ -98,6 +109,8 @@ export type Effect =
       readonly volume?: string | undefined;
       /** Only this folder of the volume, which another claim uses too. */
       readonly folder?: string;
+      /** The claim gets another volume, and its present one is kept. */
+      readonly isRetained?: true;
     };
 
 export type EffectKind = Effect["kind"];
@@ -237,6 +250,8 @@ function splitEffect(effect: Effect): readonly [action: string, ...objects: stri
     return [VOLUME_ACTIONS[effect.kind], nameVolume(effect) + part];
   }
   if (effect.kind === "replace-value") return ["replace the stored value of", effect.name];
+  if (effect.kind === "lose-folder")
+    return ["lose these folders, which have no claim:", `${effect.folder} (${effect.name})`];
   if (!("node" in effect)) return [CLUSTER_ACTIONS[effect.kind]];
   const { node } = effect;
   if ("disk" in effect) {
@@ -252,8 +267,8 @@ function splitEffect(effect: Effect): readonly [action: string, ...objects: stri
   return [NODE_ACTIONS[effect.kind], node];
 }
 
-function describeRestore({ taken, ifEmpty, deferred, origin }: RestoreEffect): string {
-  const backup = `the backup of ${taken}${origin === undefined ? "" : ` from another origin, ${origin},`}`;
+function describeRestore({ taken, ifEmpty, deferred, origin, isSaved }: RestoreEffect): string {
+  const backup = `the ${isSaved ? "saved data" : "backup"} of ${taken}${origin === undefined ? "" : ` from another origin, ${origin},`}`;
   return `${deferred ? "let castle up restore" : "restore"} ${backup} to these volumes${ifEmpty ? " if they are empty" : ""}:`;
 }
 
@@ -267,8 +282,15 @@ export interface ShownPlan {
   readonly effects: readonly Effect[];
   readonly refusals: readonly Pick<CastleError, "code" | "message" | "hint">[];
   readonly notes: readonly string[];
+  /** A real run adds its own to those of an interrupted one. */
+  readonly saved?: readonly SavedVolume[] | undefined;
   /** The environment variables that placeholders have read. */
   readonly variables?: readonly string[] | undefined;
+}
+
+export function formatUndo({ saved = [] }: ShownPlan): readonly string[] {
+  const commands = saved.flatMap(({ undo }) => (undo === undefined ? [] : `  ${undo}`));
+  return commands.length === 0 ? [] : ["The former data is kept in a pinned backup. To get it back:", ...commands];
 }
 
 export function formatShownPlan({ effects, refusals, notes }: ShownPlan): readonly string[] {

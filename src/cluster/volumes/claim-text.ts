@@ -29,7 +29,7 @@ function describeVerification({ backup, verified }: ClaimState, now: Date): stri
     : `an earlier backup verified ${formatAge(verified.at, now)}${level}`;
 }
 
-function formatAge(time: string, now: Date): string {
+export function formatAge(time: string, now: Date): string {
   const minutes = Math.floor((now.getTime() - Date.parse(time)) / 60_000);
   if (minutes < 2) return "just now";
   if (minutes < 120) return `${minutes} minutes ago`;

@@ -144,7 +144,7 @@ export function hasUnknownLabels({ comparedNodes }: LocatedVolume, nodes: readon
   return comparedNodes !== undefined && nodes.some((node) => !comparedNodes.includes(node));
 }
 
-export function isBelow({ path }: LocatedVolume, mounts: readonly string[]): boolean {
+export function isBelow({ path }: Pick<LocatedVolume, "path">, mounts: readonly string[]): boolean {
   return (
     path !== undefined && mounts.some((mount) => posix.join(path, "/").startsWith(posix.join(mount, "/")))
   );

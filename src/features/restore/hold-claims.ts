@@ -1,26 +1,22 @@
-import { type SavedClaim, savedPodShape } from "../../cluster/backup/files/contents.ts";
+import type { SavedClaim } from "../../cluster/backup/files/contents.ts";
 import { pauseRemediation } from "../../clients/flux/remediation.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import {
-  findOwner,
-  hasFinished,
   listClaimNames,
   type Pod,
   Pods,
   UNFINISHED,
 } from "../../clients/kubernetes/model/pod.ts";
-import { type Api, get, list } from "../../clients/kubernetes/model/read.ts";
+import { list } from "../../clients/kubernetes/model/read.ts";
 import { moveRecovery } from "../../cluster/backup/recovery/move-volume.ts";
 import type { RecoveryRun } from "../../cluster/backup/recovery/recovery-run.ts";
 import { toRecovery } from "../../cluster/backup/recovery/restore-effects.ts";
 import { mergeClaims } from "../../cluster/backup/recovery/saved-claims.ts";
 import { nameSaved, readDefinitions } from "../../cluster/backup/volumes/claims/definitions.ts";
 import { listRecoveries, placeRecoveries, type Recovery } from "../../cluster/backup/volumes/holds.ts";
-import { TEMPORARY_LABEL } from "../../manifests/platform/storage/layout.ts";
+import { readBarePods } from "../../cluster/backup/volumes/bare-pods.ts";
 import type { RestoreSource } from "./plan.ts";
 import { killPod } from "../../clients/kubernetes/model/write.ts";
-
-const WholePods = { ...Pods, shape: savedPodShape };
 
 /**
  * In a restored etcd, replaces the pauses of `pauseWorkloads` with holds.
@@ -54,7 +50,7 @@ export async function holdRestoredClaims(
     const name = nameSaved(saved);
     const bare =
       earlier.find((one) => nameSaved(one.saved) === name)?.pods ??
-      (await readBarePods(api, paused, saved, signal));
+      (await readBarePods(api, paused.filter((pod) => usesHiddenClaim(pod, saved)), signal));
     const recovery = {
       ...toRecovery(saved, effects),
       // A claim that this backup lacks gets the data of an earlier one.
@@ -82,21 +78,7 @@ export function listHeld({ move, volumes }: Pick<RestoreSource, "move" | "volume
   return [...new Set([...(volumes?.claims ?? []), ...moved])];
 }
 
-/** The claim's pods that no controller would create again. */
-async function readBarePods(api: Api, paused: readonly Pod[], { claim }: SavedClaim, signal: AbortSignal) {
-  const bare = paused.filter(
-    (pod) =>
-      findOwner(pod) === undefined &&
-      !hasFinished(pod) &&
-      !(TEMPORARY_LABEL in pod.metadata.labels) &&
-      pod.metadata.namespace === claim.metadata.namespace &&
-      listClaimNames(pod.spec).includes(claim.metadata.name.toUpperCase()),
-  );
-  const objects = await Promise.all(bare.map(({ metadata }) => get(api, WholePods, { ...metadata, signal })));
-  return objects.map((object) => savedPodShape.parse(JSON.parse(JSON.stringify(object, revert))));
-}
-
-function revert(key: string, value: unknown) {
-  if (key === "nodeName" || key === "ephemeralContainers") return undefined;
-  return key === "claimName" && typeof value === "string" ? value.toLowerCase() : value;
+function usesHiddenClaim({ metadata, spec }: Pod, { claim }: SavedClaim): boolean {
+  const { namespace, name } = claim.metadata;
+  return metadata.namespace === namespace && listClaimNames(spec).includes(name.toUpperCase());
 }

@@ -4,6 +4,7 @@ import { isolateRestoredLab } from "../../cluster/context/lab-uplink.ts";
 import { ensurePrerequisites } from "../../cluster/context/prerequisites.ts";
 import { castleHome } from "../../cluster/infrastructure/home.ts";
 import { changeLedger } from "../../cluster/infrastructure/ledger/ledger.ts";
+import { readInterruptedRestore } from "../../cluster/infrastructure/ledger/unfinished.ts";
 import { runChange } from "../../cluster/change/run-change.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { isFailure } from "../../support/errors/failure.ts";
@@ -104,7 +105,10 @@ async function restoreOpened(host: HostContext, opened: OpenedRestore, given: Re
     verb: "restore",
     overwrite: options.overwrite,
     effects: [{ kind: "restore-etcd" }, { kind: "reconcile" }],
-    plan: (run) => planClusterRestore(run, source, options),
+    plan: async (run) => ({
+      ...(await planClusterRestore(run, source, options)),
+      hasSaved: (await readInterruptedRestore(run))?.backup === source.repeat,
+    }),
     planWithoutLab: () => planWithoutLab(context, source, options),
     checksFirst: missing.size > 0,
     prepare: async () => {

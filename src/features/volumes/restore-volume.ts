@@ -119,6 +119,7 @@ interface Method {
   readonly node: string;
   readonly place: string;
   readonly replaced: boolean;
+  readonly savesLater?: boolean;
   /** @returns the node on which it was written */
   readonly write: (access: VolumeAccess, run: RecoveryRun) => Promise<string>;
 }
@@ -149,7 +150,7 @@ function planFolder(
   const command = `castle volumes restore ${held.claim} --from ${backup}`;
   const write: Method["write"] = async (access, run) => {
     const repository = await openVolumeRepository(run, held.repository.storage, held.repository.key);
-    await restoreOneVolume({ ...run, ...access, repository, command, disks: overview.disks }, restore);
+    await restoreOneVolume({ ...run, ...access, repository, command, disks: overview.disks }, restore, run.save);
     run.recovery?.results.push(restore);
     return node;
   };
@@ -158,7 +159,7 @@ function planFolder(
     { kind: replaced ? "overwrite-volume" : "write-volume", claim: held.claim },
     toRestoreEffect(held.claim, held, backup, { ifEmpty: false }),
   ];
-  return { claim: held.claim, claims: [claim], effects, node, place: node, replaced, write };
+  return { claim: held.claim, claims: [claim], effects, node, place: node, replaced, write, savesLater: true };
 }
 
 async function planThroughClaim(access: VolumeAccess, request: ClaimRequest): Promise<Method> {

@@ -28,7 +28,8 @@ export async function completeBackups(
     if (saves)
       for (const [name, content] of formatSidecars(backup.name, origin, volumes))
         await storage.write(name, content);
-    completed.push({ ...backup, volumes, origin: { ...origin, hasVolumes: volumes !== undefined } });
+    const described = { ...origin, hasVolumes: volumes !== undefined, save: volumes?.save };
+    completed.push({ ...backup, volumes, origin: described });
   }
   return completed;
 }

@@ -39,6 +39,15 @@ export const heldShape = z.object({
     .meta({ description: "No release of castle deletes this snapshot just because its backup is gone" }),
 });
 
+export const saveShape = z
+  .object({
+    command: z.string(),
+    isReplaced: z
+      .boolean()
+      .meta({ description: "The command has overwritten the data, so only its name selects this backup" }),
+  })
+  .meta({ description: "Set if a command took it, of only the volumes that it was about to destroy" });
+
 export const volumesShape = z.object({
   held: z.array(heldShape),
   missing: z
@@ -69,6 +78,7 @@ export const volumesShape = z.object({
   withoutApi: z.boolean().optional().meta({
     description: "The Kubernetes API did not respond, so the backup cannot create the claims again",
   }),
+  save: saveShape.optional(),
 });
 
 /** The volumes that a backup holds, and those that it does not. */

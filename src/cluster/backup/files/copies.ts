@@ -4,7 +4,7 @@ import { findLastFull, hasShrunk, nameData } from "./data-loss.ts";
 import { readRecords, type StoredCopy, writeRecord } from "./kept-copies.ts";
 import { isSameOrigin, type Origin } from "./origin.ts";
 import type { BackupStorage } from "./storage/storage.ts";
-import { readBackups, readFileless, type StoredBackup } from "./stored-backups.ts";
+import { isReplaced, readBackups, readFileless, type StoredBackup } from "./stored-backups.ts";
 
 export type { StoredCopy };
 
@@ -28,7 +28,7 @@ export async function listCopies(
       ),
   );
   // A renamed backup may have the last full copy. If the newest one is gone, the owner may have deleted it on purpose.
-  const renamed = mergeCopies(fileless).filter(
+  const renamed = mergeCopies(fileless.filter((one) => !isReplaced(one))).filter(
     ({ backup, origin, snapshot, taken }) =>
       stored.has(snapshot) &&
       backups.every(({ name }) => name !== backup) &&
@@ -36,7 +36,7 @@ export async function listCopies(
         (one) => origin !== undefined && isSameOrigin(one.origin, origin) && one.taken.toISOString() > taken,
       ),
   );
-  return mergeCopies(backups, [...renamed, ...kept]).map((copy) => ({
+  return mergeCopies(backups.filter((one) => !isReplaced(one)), [...renamed, ...kept]).map((copy) => ({
     ...copy,
     ...(!stored.has(copy.snapshot) && { isMissing: true }),
     ...(renamed.some(({ snapshot }) => snapshot === copy.snapshot) && { isRenamed: true }),

@@ -6,6 +6,7 @@ import { measureDistance, type Reader } from "./origin.ts";
 import type { BackupPlace } from "./rotated-secrets.ts";
 import {
   type Catalog,
+  isReplaced,
   openCatalog,
   PARALLEL_READS,
   readFileless,
@@ -40,24 +41,29 @@ export interface NewestBackups {
 export async function readNewestBackups(place: BackupPlace, search: BackupSearch): Promise<NewestBackups> {
   const { reader, now, count, forClaims = false, select } = search;
   const catalog = await openCatalog(place.storage, place.castle);
-  // The search goes by the names, so it does not stop at one with a wrong date.
+  // The search goes by the names, so it does not stop at one with a wrong date. Nor does it stop at a save.
   const isOwn = (backup: StoredBackup) =>
-    backup.origin !== undefined && measureDistance(backup.origin, reader) === 0 && !hasWrongDate(backup, now);
+    backup.origin !== undefined &&
+    backup.origin.save === undefined &&
+    measureDistance(backup.origin, reader) === 0 &&
+    !hasWrongDate(backup, now);
   const wanted = forClaims && (await keepsOtherOrigins(place, reader)) ? Infinity : Math.max(count, 1);
   const [newest, verified] = await Promise.all([
     readUntil(catalog.backups, catalog.addOrigin, isOwn, wanted),
     forClaims ? readVerified(catalog, isOwn) : [],
   ]);
   const read = new Map([...newest, ...verified].map((backup) => [backup.name, backup]));
-  const selected = select(sortByDate([...read.values()]));
+  const selected = select(sortByDate([...read.values()].filter((backup) => !isReplaced(backup))));
+  // A save has only some volumes, so it does not count.
+  const detailed = count === 0 ? 0 : count + selected.filter(({ origin }) => origin?.save).length;
   const proved = selected.find(({ proof }) => proof !== undefined);
   const backups = await mapLimit([...selected.entries()], PARALLEL_READS, async ([index, backup]) =>
-    index < count || backup === proved ? catalog.addProof(await catalog.addVolumes(backup)) : backup,
+    index < detailed || backup === proved ? catalog.addProof(await catalog.addVolumes(backup)) : backup,
   );
   const others = newest.filter(({ name }) => forClaims && selected.every((one) => one.name !== name));
-  const own = others.filter(({ origin }) => origin && measureDistance(origin, reader) === 0);
-  const isComplete = newest.length === catalog.backups.length && backups.length <= count;
-  const unreadBefore = isComplete ? undefined : (backups.slice(0, count).at(-1)?.taken ?? now);
+  const own = others.filter((one) => one.origin && !isReplaced(one) && measureDistance(one.origin, reader) === 0);
+  const isComplete = newest.length === catalog.backups.length && backups.length <= detailed;
+  const unreadBefore = isComplete ? undefined : (backups.slice(0, detailed).at(-1)?.taken ?? now);
   return { backups, skipped: await mapLimit(own, PARALLEL_READS, catalog.addVolumes), unreadBefore };
 }
 

@@ -4,7 +4,7 @@ import { hasShrunk, nameData, selectFuller } from "./data-loss.ts";
 import type { StoredCopy } from "./kept-copies.ts";
 import { isMisdated, isMisdatedCopy, measureAge, sortByDate } from "./order.ts";
 import { isSameOrigin, type Origin } from "./origin.ts";
-import { findLevel, isDescribed, type StoredBackup } from "./stored-backups.ts";
+import { findLevel, isDescribed, isReplaced, type StoredBackup } from "./stored-backups.ts";
 import { DAY_MS } from "../../../support/units.ts";
 
 /** Which backups to keep. If neither field is set, all are kept. */
@@ -23,6 +23,7 @@ export function keepsAll({ count, days }: Retention): boolean {
  * Returns the backups that neither `count` nor `days` keeps. These never expire: the newest backup, the newest verified
  * one, the newest one that was verified in a temporary cluster, the newest whose applications started, and pinned ones.
  * Nor does the newest that was taken with the Kubernetes API: only such a backup has the definitions of the claims.
+ * A save has only some volumes, so it takes no place among the newest: it expires with the backup before it.
  * @param backups of one cluster
  */
 export function findExpired(
@@ -40,12 +41,15 @@ export function findExpired(
   const newestProved = newestFirst.find(({ proof }) => proof !== undefined);
   const newestStarted = newestFirst.find(({ proof }) => proof !== undefined && proof.level !== "data");
   const newestDrilled = newestFirst.find((backup) => findLevel(backup) === "apps");
-  const newestWithApi = newestFirst.find(({ volumes }) => volumes?.withoutApi !== true);
+  const newestWithApi = newestFirst.find(({ volumes }) => volumes?.withoutApi !== true && !volumes?.save);
+  let seen = 0;
   return newestFirst.filter((backup, index) => {
-    if (index === 0 || [newestProved, newestStarted, newestDrilled, newestWithApi].includes(backup))
+    const newer = seen;
+    if (backup.origin?.save === undefined) seen += 1;
+    if (newer === 0 || [newestProved, newestStarted, newestDrilled, newestWithApi].includes(backup))
       return false;
     if (backup.origin?.isPinned === true) return false;
-    const counted = count !== undefined && index < count;
+    const counted = count !== undefined && newer < count;
     return !counted && index > lastYoung;
   });
 }
@@ -136,7 +140,7 @@ export function planRetention(
       !isMisdatedCopy(copy, judged, now) &&
       unjudged.every(({ name }) => name !== copy.backup),
   );
-  const { last, fuller } = selectKept(own, judged);
+  const { last, fuller } = selectKept(own, judged.filter((one) => !isReplaced(one)));
   const kept = own.flatMap((copy) => fuller.get(copy.snapshot) ?? (last.has(copy) ? copy : []));
   const due = findExpired(judged, retention, now).map(({ name }) => name);
   const keptWhole = due.filter((name) => kept.some((copy) => copy.backup === name && !copy.separable));

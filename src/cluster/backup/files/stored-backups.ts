@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { type BackupVolumes, volumesShape } from "./contents.ts";
+import { type BackupVolumes, saveShape, volumesShape } from "./contents.ts";
 import { originFileName, parseBackupName, proofFileName, volumesFileName } from "./file-name.ts";
 import { readListed } from "./storage/listed-files.ts";
 import type { BackupStorage, StoredFile } from "./storage/storage.ts";
@@ -84,6 +84,8 @@ const originFileShape = originShape
     taken: z.iso.datetime().optional(),
     /** With `taken`: its place among the backups before that time is unknown. */
     isMisdated: z.boolean().optional(),
+    /** As in its list of volumes, which takes another request. */
+    save: saveShape.optional(),
   })
   .transform((origin): typeof origin & { readonly isPinned?: boolean } =>
     origin.cluster.startsWith(PINNED)
@@ -98,6 +100,11 @@ export function isDescribed({ origin, volumes }: StoredBackup): boolean {
   return origin !== undefined && (!origin.hasVolumes || volumes !== undefined);
 }
 
+/** Whether it has data that the owner has overwritten since. It is never the newest backup, nor a claim's newest copy. */
+export function isReplaced({ origin }: { readonly origin?: Pick<NewOrigin, "save"> | undefined }): boolean {
+  return origin?.save?.isReplaced === true;
+}
+
 const formatJson = (value: object) => Buffer.from(`${JSON.stringify(value, undefined, 2)}\n`);
 
 /** The unencrypted files next to a backup, by name. */
@@ -106,7 +113,7 @@ export function formatSidecars(name: string, origin: NewOrigin, volumes: BackupV
   const missing = volumes?.missing.map((gap) => ({ ...gap, reason: "see backup.json in the backup" }));
   return [
     ...(volumes === undefined ? [] : [[volumesFileName(name), formatJson({ ...volumes, missing })] as const]),
-    formatOrigin(name, { ...origin, hasVolumes: volumes !== undefined }),
+    formatOrigin(name, { ...origin, hasVolumes: volumes !== undefined, save: volumes?.save }),
   ];
 }
 

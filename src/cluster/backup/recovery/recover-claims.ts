@@ -104,9 +104,9 @@ export async function abandonRestore(
   { api, report, signal }: VolumeAccess,
   hold: RecoveryHold,
 ): Promise<RecoveryHold> {
-  const { saved, pods, isSwapping, overwrites } = hold.recovery;
+  const { saved, pods, save, isSwapping, overwrites } = hold.recovery;
   if (overwrites !== true) return hold;
-  const abandoned = { ...hold, recovery: { saved, pods, isSwapping } };
+  const abandoned = { ...hold, recovery: { saved, pods, save, isSwapping } };
   await updateRecovery(api, abandoned, signal);
   const claim = formatClaim(hold.claim);
   report({

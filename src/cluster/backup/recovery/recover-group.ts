@@ -2,10 +2,9 @@ import type { SavedClaim } from "../files/contents.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
 import { Nodes } from "../../../clients/kubernetes/model/core.ts";
-import { Pods } from "../../../clients/kubernetes/model/pod.ts";
 import { find, list } from "../../../clients/kubernetes/model/read.ts";
 import { matchesAffinity, PersistentVolumeClaims } from "../../../clients/kubernetes/model/storage.ts";
-import { createObject } from "../../../clients/kubernetes/model/write.ts";
+import { createBarePods } from "../volumes/bare-pods.ts";
 import { markChecked } from "../volumes/claims/checked-mark.ts";
 import { assertPopulated, warnOfDroppedSource, warnOfPopulated } from "../volumes/claims/data-sources.ts";
 import {
@@ -132,19 +131,6 @@ async function mark(session: RecoverySession, mounted: Mounted, snapshot: string
       message: `${name} has its data, but castle cannot note that on the claim. ${error.message}`,
     });
   });
-}
-
-async function createBarePods(
-  { api, report, signal }: RecoverySession,
-  holds: readonly RecoveryHold[],
-): Promise<void> {
-  for (const pod of holds.flatMap(({ recovery }) => recovery.pods ?? [])) {
-    await createObject(api, Pods, pod, signal).catch((error: unknown) => {
-      // If the hold of another claim still refuses the pod, it is created when that hold is released.
-      if (!isFailure(error) || error.code !== "kubernetes/rejected") throw error;
-      if (!error.message.includes("castle-recovery-")) report({ type: "warning", message: error.message });
-    });
-  }
 }
 
 const STUCK_TIMEOUT_MS = 30_000;

@@ -11,6 +11,10 @@ import type { VolumeRestore } from "../volumes/restore-plan.ts";
 export interface RecoveryRun extends RestoringRun {
   /** Undefined: a temporary cluster, whose claims get no data. */
   readonly recovery?: ClaimRecovery | undefined;
+  /** The claims that had no hold until this run stopped their pods to save them. */
+  readonly stopped?: { readonly claims: readonly string[] };
+  /** For a plan with `savesLater`. It returns once the data is saved, and leaves the pods stopped. */
+  readonly save?: () => Promise<void>;
 }
 
 /** How `up` finds the data of the claims that have a recovery hold, and where it reports. */

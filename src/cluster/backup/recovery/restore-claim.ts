@@ -8,6 +8,7 @@ import { recoverGroup } from "./recover-group.ts";
 import type { RecoveryRun } from "./recovery-run.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
+import { createBarePods } from "../volumes/bare-pods.ts";
 import { nameSaved } from "../volumes/claims/definitions.ts";
 import {
   listRecoveries,
@@ -34,9 +35,14 @@ export async function restoreClaim(
   // An overlapping claim that is waiting for its own data keeps waiting.
   const recoveries = plan.recoveries
     .filter((one) => one.snapshot !== undefined || findEarlier(one) === undefined)
-    .map((one) => ({ ...one, pods: findEarlier(one)?.pods, isSwapping: findEarlier(one)?.isSwapping }));
+    .map((one) => {
+      const { pods, save, isSwapping } = findEarlier(one) ?? {};
+      return { ...one, pods, save, isSwapping };
+    });
   const holds = recoveries.map(toRecoveryHold);
-  let isUntouched = plan.replaced && recoveries.every((one) => findEarlier(one) === undefined);
+  const wasRunning = (one: Recovery) =>
+    findEarlier(one) === undefined || run.stopped?.claims.includes(nameSaved(one.saved)) === true;
+  let isUntouched = plan.replaced && recoveries.every(wasRunning);
   const pods = new TemporaryPods({ api, signal }, "restore");
   const onSwap = () => void (isUntouched = false);
   const session = {
@@ -53,7 +59,8 @@ export async function restoreClaim(
     .then(() => pods.during(() => recoverGroup(session, holds)))
     .catch(async (error: unknown) => {
       if (!isUntouched) throw isFailure(error) ? notRestoredError(holds, error) : error;
-      await releaseHolds(api, holds, AbortSignal.timeout(CLEANUP_TIMEOUT_MS));
+      const cleanup = { ...run, api, signal: AbortSignal.timeout(CLEANUP_TIMEOUT_MS) };
+      await releaseHolds(api, holds, cleanup.signal, () => createBarePods(cleanup, holds));
       if (!isFailure(error)) throw error;
       throw new CastleError(error.code, {
         message: `${formatClaim(plan.claim)} keeps its data. ${error.message}`,

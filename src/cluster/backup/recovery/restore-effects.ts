@@ -2,7 +2,7 @@ import type { SavedClaim } from "../files/contents.ts";
 import { nameSaved } from "../volumes/claims/definitions.ts";
 import { findNesting } from "../volumes/claims/overlap.ts";
 import type { Copy } from "../volumes/claims/volume-content.ts";
-import type { Recovery } from "../volumes/holds.ts";
+import { type Recovery, savedStateShape } from "../volumes/holds.ts";
 import { type Effect, findRestore, isOverwritten, type RestoreEffect } from "../../infrastructure/effects.ts";
 
 /** @param backup the path or address of the backup that took the snapshot, which the caller has opened */
@@ -28,7 +28,7 @@ export function listOverwrites(recoveries: readonly Recovery[]): readonly Effect
   const overwritten = recoveries.filter(({ overwrites }) => overwrites === true);
   return recoveries.flatMap((one): readonly Effect[] => {
     const effect = { kind: "overwrite-volume", claim: nameSaved(one.saved) } as const;
-    if (overwritten.includes(one)) return [effect];
+    if (overwritten.includes(one)) return [{ ...effect, ...(one.replaces !== undefined && { isRetained: true }) }];
     return overwritten.flatMap(({ saved }) => {
       const folder = findNesting(one.saved, saved);
       return folder === undefined ? [] : { ...effect, folder: folder || "." };
@@ -39,6 +39,8 @@ export function listOverwrites(recoveries: readonly Recovery[]): readonly Effect
 /** The record of a claim's hold. With the planned snapshot, a checkout that finds no backups does not let it start empty. */
 export function toRecovery(saved: SavedClaim, effects: readonly Effect[]): Recovery {
   const claim = nameSaved(saved);
-  const { backup, snapshot } = findRestore(effects, claim) ?? {};
+  const restore = findRestore(effects, claim);
+  if (restore?.isSaved === true) return { saved, save: savedStateShape.parse(restore) };
+  const { backup, snapshot } = restore ?? {};
   return { saved, backup, snapshot, ...(isOverwritten(effects, claim) && { overwrites: true }) };
 }

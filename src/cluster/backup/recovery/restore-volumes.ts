@@ -64,13 +64,21 @@ function listOutdated(disks: readonly Disk[], { claim, node }: VolumeRestore) {
     .flatMap(({ replaced }) => selectByClaim(replaced, claim));
 }
 
-/** The pods keep running until the backup's data is complete on their disk. */
-export async function restoreOneVolume(session: RestoreSession, restore: VolumeRestore): Promise<void> {
+/**
+ * The pods keep running until the backup's data is complete on their disk.
+ * @param save keeps the data that is replaced
+ */
+export async function restoreOneVolume(
+  session: RestoreSession,
+  restore: VolumeRestore,
+  save?: () => Promise<void>,
+): Promise<void> {
   const { api, command, signal } = session;
   // First, so that a claim that is created meanwhile waits for the data.
   await bindVolume(api, restore, signal);
   await discardOnFailure(session, [restore], async () => {
     await download(session, restore);
+    await save?.();
     await withWorkloadsStopped(session, { claims: [restore.claim], command }, () =>
       putInPlace(session, restore),
     );

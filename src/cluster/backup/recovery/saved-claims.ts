@@ -14,9 +14,10 @@ import { Secret } from "../../../support/secret.ts";
 import { protectFromPruning } from "../volumes/claims/argo.ts";
 import { backsUpVolumes, type Copies } from "../volumes/claims/copies.ts";
 import { createClaim, detachDefinition, nameSaved, readDefinitions } from "../volumes/claims/definitions.ts";
+import type { Copy } from "../volumes/claims/volume-content.ts";
 import { listOverlapping } from "../volumes/claims/overlap.ts";
 import { isOnDataDisk, readClusterUid } from "../../volumes/foreign.ts";
-import { listRecoveries, placeRecoveries } from "../volumes/holds.ts";
+import { listRecoveries, placeRecoveries, type SavedState, savedStateShape } from "../volumes/holds.ts";
 import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
 import { findDatabase, lacksHolds, surveyClaims } from "../volumes/selection.ts";
 import { requireAgreement } from "../../infrastructure/agreement.ts";
@@ -31,6 +32,8 @@ const savedShape = z.object({
   cluster: z.string().optional(),
   /** Set if they were read just before a wipe. A claim that only an older backup has was deleted on purpose. */
   wiped: z.string().optional(),
+  /** By claim: the snapshots that were taken just before that wipe. */
+  saves: z.record(z.string(), savedStateShape).optional(),
   claims: z.array(savedClaimShape),
 });
 type Saved = z.infer<typeof savedShape>;
@@ -77,9 +80,34 @@ export async function saveClaims(run: StoreRun, api: KubernetesApi, wiped?: Date
   await writeSaved(
     run,
     isWaiting
-      ? { ...saved, claims: mergeClaims(claims, saved.claims) }
-      : { cluster, wiped: complete, claims },
+      ? { ...saved, saves: addSaves(run, saved.saves), claims: mergeClaims(claims, saved.claims) }
+      : { cluster, wiped: complete, saves: wiped && addSaves(run), claims },
   );
+}
+
+function addSaves({ effects = [] }: StoreRun, earlier?: Saved["saves"]): Saved["saves"] {
+  const saves = effects.flatMap((one) =>
+    one.kind === "restore-volume" && one.isSaved ? [[one.claim, savedStateShape.parse(one)] as const] : [],
+  );
+  return saves.length === 0 ? earlier : { ...earlier, ...Object.fromEntries(saves) };
+}
+
+/** The snapshots, by claim, that were taken for the last wipe. Undefined once a cluster has got its claims again. */
+export async function readLastWipe(run: ReadingRun): Promise<Saved["saves"]> {
+  const { wiped, saves } = await readSaved(run);
+  return saves ?? (wiped === undefined ? undefined : {});
+}
+
+/** The snapshot that a claim gets in a new etcd. An outdated checkout may know only of one that a backup has followed. */
+export function findSave(
+  saves: Saved["saves"],
+  claim: string,
+  backup: Copies | undefined,
+): SavedState | undefined {
+  const save = saves?.[claim];
+  const isNewer = (copy: Copy) =>
+    copy.claim === claim && copy.foreignOrigin === undefined && copy.taken > (save?.taken ?? "");
+  return backup?.copies.some(isNewer) === true ? undefined : save;
 }
 
 function mayHaveCopy({ claim: { metadata, spec }, place }: SavedClaim): boolean {
@@ -94,8 +122,9 @@ function mayHaveCopy({ claim: { metadata, spec }, place }: SavedClaim): boolean 
  * for the complete list.
  */
 export async function markClaimsUnknown(run: StoreRun): Promise<void> {
-  if ((await run.store.get("volumes-key")) !== undefined)
-    await writeSaved(run, { cluster: "unknown", ...(await readSaved(run)) });
+  if ((await run.store.get("volumes-key")) === undefined) return;
+  const saved = await readSaved(run);
+  await writeSaved(run, { cluster: "unknown", ...saved, saves: addSaves(run, saved.saves) });
 }
 
 /** Returns each claim once. For one that is in both lists, `first` wins. */
@@ -133,7 +162,11 @@ export async function recreateClaims(run: RecoveryRun, api: KubernetesApi, isEmp
       const held = created.filter(({ place }) => place !== "external" || backup !== undefined || hasBackups);
       await placeRecoveries(
         api,
-        held.map((one) => toRecovery(one, run.effects ?? [])),
+        held.map((one) => {
+          const save = findSave(saved.saves, nameSaved(one), backup);
+          const planned = toRecovery(one, run.effects ?? []);
+          return (planned.snapshot ?? planned.save) === undefined ? { ...planned, save } : planned;
+        }),
         signal,
       );
       for (const one of created) await createClaim(api, one, signal);
@@ -172,6 +205,7 @@ async function listDueClaims(
     (one) =>
       maySurvive(one) ||
       waiting.includes(nameSaved(one)) ||
+      saved.saves?.[nameSaved(one)] !== undefined ||
       findRestore(run.effects ?? [], nameSaved(one)) !== undefined,
   );
 }

@@ -39,6 +39,16 @@ export interface Hold {
   readonly recovery?: Recovery | undefined;
 }
 
+export const savedStateShape = z.object({
+  /** A path or an address. */
+  backup: z.string(),
+  snapshot: z.string(),
+  taken: z.string(),
+});
+
+/** The snapshot that a command took of a claim after it had stopped the claim's pods. */
+export type SavedState = z.infer<typeof savedStateShape>;
+
 const recoveryShape = z.object({
   saved: savedClaimShape,
   /** A path or an address; by default the newest backup. */
@@ -57,6 +67,8 @@ const recoveryShape = z.object({
   isMoved: z.boolean().optional(),
   /** The PersistentVolume that the claim has to give up. */
   replaces: z.string().optional(),
+  /** No pod has used the volume since this snapshot. The volume may be gone by now. */
+  save: savedStateShape.optional(),
   /** Its pods that have no controller. */
   pods: z.array(savedPodShape).optional(),
 });
@@ -156,8 +168,8 @@ export async function releaseHolds(
 ): Promise<void> {
   if (holds.length === 0) return;
   for (const { recovery, ...hold } of holds) {
-    // If this run is killed, the next one must not overwrite what the pods write from now on.
-    if (recovery?.overwrites === true)
+    // If this run is killed, the next one must neither overwrite nor overlook what the pods write from now on.
+    if (recovery?.overwrites === true || recovery?.save !== undefined)
       await updateRecovery(
         api,
         { ...hold, recovery: { saved: recovery.saved, pods: recovery.pods } },

@@ -16,6 +16,8 @@ import { serveFolder } from "./restic-folder.ts";
 export interface ResticCommand extends Pick<MoverCommand, "node" | "via" | "lock" | "signal"> {
   /** restic prints a tar archive, which is extracted in this folder. */
   readonly unpackTo?: string | undefined;
+  /** Only its errors count. */
+  readonly discardsOutput?: boolean;
   readonly repository: VolumeRepository;
   readonly args: readonly string[];
   readonly onProgress?: ((doneBytes: number, totalBytes: number) => void) | undefined;
@@ -37,6 +39,7 @@ if [ $AUTHORITY_BYTES != 0 ]; then
   mv $TMPDIR/authority-$$ $SSL_CERT_DIR/s3.pem
 fi
 exec 5>&2
+[ -z "$DISCARDS_OUTPUT" ] || exec 5>/dev/null
 if [ -n "$UNPACK_TO" ]; then
   mkfifo $TMPDIR/tar-$$
   { tar -x -C "$UNPACK_TO" && cat >/dev/null; } <$TMPDIR/tar-$$ >&2 & tar=$!
@@ -89,6 +92,7 @@ export async function runRestic(api: KubernetesApi, command: ResticCommand): Pro
       ...(isFolder ? { RESTIC_REPOSITORY: "rclone:folder" } : {}),
       AUTHORITY_BYTES: String(authorities.length),
       UNPACK_TO: command.unpackTo ?? "",
+      DISCARDS_OUTPUT: command.discardsOutput === true ? "true" : "",
     },
     onStderr: output.write,
     signal: AbortSignal.any([command.signal, failure.signal]),

@@ -21,6 +21,8 @@ import { createObject } from "../../../clients/kubernetes/model/write.ts";
 import type { VolumeSelection } from "../../../spec/castle.ts";
 import { formatBytes } from "../../../support/format.ts";
 import type { Secret } from "../../../support/secret.ts";
+import { readTwice } from "../save/read-twice.ts";
+import type { SaveRequest } from "../save/save-request.ts";
 import { type LockedDisks, lockDisks } from "./backup-lock.ts";
 import { withBackupLease } from "./claims/lease.ts";
 import { type ClaimPlan, snapshotClaims } from "./claims/snapshot-claims.ts";
@@ -53,6 +55,7 @@ interface BackupTarget extends Omit<RetentionRun, "castle" | "writer"> {
   /** From `dateBackup`. */
   readonly correctDates?: (report: Report) => Promise<string | undefined>;
   readonly cluster?: Cluster | undefined;
+  readonly save?: SaveRequest | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -87,13 +90,13 @@ export interface WrittenBackup {
  * @throws CastleError backup/…
  */
 export async function writeBackup(target: BackupTarget, draft: BackupDraft): Promise<WrittenBackup> {
-  const { cluster, signal } = target;
+  const { cluster, save, signal } = target;
   const name = backupFileName({ castle: draft.manifest.castle, taken: new Date(draft.manifest.taken) });
   const survey = cluster && (await surveyBackup({ ...target, ...cluster }, draft.snapshot));
   const { foreign = [], plan = NO_CLAIMS } = survey ?? {};
   const described = { ...draft, manifest: { ...draft.manifest, claims: survey?.saved } };
   const surveyed = { foreign, ...(survey?.responds === false && { withoutApi: true }) };
-  const usesPods = plan.files.length + plan.databases.length > 0;
+  const usesPods = save !== undefined || plan.files.length + plan.databases.length > 0;
   if (cluster === undefined || (cluster.nodes.length === 0 && !usesPods)) {
     const volumes = { held: [], missing: plan.missing, disks: [], ...surveyed };
     const isListed = survey?.isUnknown === true || foreign.length + plan.missing.length > 0;
@@ -119,7 +122,9 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
       skips,
       leftovers,
     };
-    const { volumes } = await backUpVolumes(run, plan, pods).catch(async (error: unknown) => {
+    const copying =
+      save && pods ? saveVolumes(run, pods, save, survey?.included ?? []) : backUpVolumes(run, plan, pods);
+    const { volumes } = await copying.catch(async (error: unknown) => {
       await releaseHolds(api, leftovers, signal);
       throw error;
     });
@@ -185,6 +190,22 @@ function backUpVolumes(
   });
 }
 
+/** Lists the other claims as missing, so that their earlier snapshots stay the ones to keep and to restore. */
+async function saveVolumes(
+  session: Omit<SnapshotRun, "onProgress">,
+  pods: TemporaryPods,
+  request: SaveRequest,
+  included: NonNullable<BackupSurvey["included"]>,
+) {
+  const { command, isReplaced } = request;
+  const held = [...(await readTwice(session, pods, request))];
+  const missing = included
+    .filter(({ claim }) => held.every((one) => one.claim !== claim))
+    .map((one) => ({ ...one, reason: `${command} has saved only the data that it was about to destroy` }));
+  const disks = held.flatMap(({ disk, source }) => (source === undefined ? [] : disk));
+  return { volumes: { held, missing, disks, save: { command, isReplaced } } };
+}
+
 /** "2 volumes (1.5 GiB)" */
 export function summarizeVolumes({ held, missing }: Pick<BackupVolumes, "held" | "missing">): string {
   const size = formatBytes(held.reduce((sum, { bytes }) => sum + bytes, 0));
@@ -210,6 +231,7 @@ async function commit(
 ): Promise<WrittenBackup> {
   const { storage, report, recipient, hypervisor } = target;
   const origin = { cluster: draft.manifest.cluster, hypervisor };
+  const isPinned = volumes?.save?.isReplaced === true && volumes.held.length > 0;
   const { castle, taken } = draft.manifest;
   const lastUnchecked = await target.correctDates?.(report);
   if (volumes !== undefined)
@@ -224,7 +246,7 @@ async function commit(
         recipient,
         (key) => (fileKey = key),
       );
-      for (const [file, content] of formatSidecars(name, { ...origin, lastUnchecked }, volumes))
+      for (const [file, content] of formatSidecars(name, { ...origin, lastUnchecked, isPinned }, volumes))
         await storeVerified(storage, file, content);
       await storeVerified(storage, name, sealed);
       return { bytes: sealed.byteLength, detail: name };

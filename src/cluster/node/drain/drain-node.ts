@@ -9,6 +9,7 @@ import { listPersistentVolumes } from "../../volumes/persistent-volumes.ts";
 import { Nodes } from "../../../clients/kubernetes/model/core.ts";
 import { isReady } from "../../../clients/kubernetes/model/meta.ts";
 import { find } from "../../../clients/kubernetes/model/read.ts";
+import type { DrainOptions } from "../../../clients/kubernetes/node-removal.ts";
 import { blockedError } from "./blocked-drain.ts";
 import type { StepResult } from "../../../support/journal/step.ts";
 
@@ -29,7 +30,7 @@ export async function drainNode(
   run: DrainRun,
   api: KubernetesApi,
   name: string,
-  { isLeaving = false } = {},
+  { isLeaving = false, only }: Pick<DrainOptions, "only"> & { readonly isLeaving?: boolean } = {},
 ): Promise<StepResult | undefined> {
   const { signal, timeout, report, ignoredBudgets = [], healthyBudgets = new Set() } = run;
   for (const id of await listHealthyBudgets(api, signal)) healthyBudgets.add(id);
@@ -43,7 +44,7 @@ export async function drainNode(
   // A node that is off or hangs stays Ready for up to a minute.
   let hasFailed = false;
   const isLost = async () => (hasFailed ||= !isReady(await find(api, Nodes, { name, signal })));
-  await warnOfPinnedPods(run, api, name);
+  if (only === undefined) await warnOfPinnedPods(run, api, name);
   // The remaining nodes may be down or full, and the removal may be what repairs that.
   const refusedAt = new Map<string, number>();
   const hasWaited = ({ id }: NodeBudget) =>
@@ -74,7 +75,7 @@ export async function drainNode(
     }
     return [];
   };
-  const left = await drainIngressFirst(api, name, { timeout, signal, selectOverridden, isLost });
+  const left = await drainIngressFirst(api, name, { timeout, signal, only, selectOverridden, isLost });
   if (hasFailed) return warnOfLoss();
   if (left.length === 0) return undefined;
   throw blockedError(run, {

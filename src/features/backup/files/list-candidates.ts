@@ -1,9 +1,10 @@
 import { selectOrdered } from "../../../cluster/backup/files/order.ts";
 import { isLab } from "../../../cluster/backup/files/origin.ts";
-import type { StoredBackup } from "../../../cluster/backup/files/stored-backups.ts";
+import { isReplaced, type StoredBackup } from "../../../cluster/backup/files/stored-backups.ts";
 
 /** The backups that `newest` may mean without castle.yaml. One from a lab, or a misdated one, counts only if there is no other. */
-export function listCandidates(backups: readonly StoredBackup[], now: Date): readonly StoredBackup[] {
+export function listCandidates(all: readonly StoredBackup[], now: Date): readonly StoredBackup[] {
+  const backups = all.filter((one) => !isReplaced(one));
   const real = backups.filter(({ origin }) => origin === undefined || !isLab(origin));
   return selectOrdered(real.length === 0 ? backups : real, now);
 }

@@ -74,5 +74,6 @@ export const platformErrors = {
   "volume/not-found": 1,
   "volume/not-mounted": 1,
   "volume/not-restored": 1,
+  "volume/not-saved": 1,
   "volume/unreachable": 4,
 } as const satisfies Record<string, ExitCode>;

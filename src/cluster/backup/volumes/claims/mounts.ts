@@ -28,6 +28,8 @@ export interface Mounted extends VolumeLocation {
   /** UID:GID of a pod that uses it, if the pod declares them. */
   readonly user: string | undefined;
   readonly volume: VolumeObject;
+  /** It is the mount of an application's pod, and ends with that pod. */
+  readonly isBorrowed: boolean;
   readonly release: () => Promise<void>;
 }
 
@@ -49,8 +51,9 @@ export async function mountClaim(pods: TemporaryPods, request: MountRequest): Pr
   const { claim, isWritable } = request;
   const users = await listUsers(pods, claim);
   const { node, pod, volume } = await attach(pods, request, users);
+  const isBorrowed = pod !== undefined && users.includes(pod);
   const release = async () => {
-    if (pod !== undefined && !users.includes(pod)) await pods.delete(pod.metadata).catch(ignoreFailure);
+    if (pod !== undefined && !isBorrowed) await pods.delete(pod.metadata).catch(ignoreFailure);
   };
   const [mounts, folder] = [await listMounts(pods, node), findFolder(volume)];
   const suffix = `/${volume.metadata.name}${volume.spec.csi === undefined ? "" : "/mount"}`;
@@ -67,6 +70,7 @@ export async function mountClaim(pods: TemporaryPods, request: MountRequest): Pr
     claim,
     node,
     volume,
+    isBorrowed,
     release,
     via: { pod: await pods.provideMover(node), bind },
     mountPoint: folder === undefined ? undefined : findMountPoint(mounts, folder),

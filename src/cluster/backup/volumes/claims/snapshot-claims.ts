@@ -43,7 +43,10 @@ export async function planClaims(
     claim: formatClaim(claim),
     node: recovery.saved.node ?? "",
     storageClass: recovery.saved.claim.spec.storageClassName ?? "",
-    reason: "it is waiting to be restored; castle up continues that",
+    reason:
+      recovery.save === undefined
+        ? "it is waiting to be restored; castle up continues that"
+        : `an interrupted command has stopped its pods, and has saved its data in ${recovery.save.backup}; castle up continues`,
   }));
   const selected = claims.filter(
     ({ choice, claim }) => choice === "included" && missing.every((one) => one.claim !== claim),
@@ -58,15 +61,21 @@ export async function planClaims(
   return { files, databases, missing, names };
 }
 
-interface ClaimRun extends SnapshotRun {
+export interface ClaimRun extends SnapshotRun {
   readonly pods: TemporaryPods;
   /** The volumes of earlier backups, newest first. */
   readonly earlier: readonly HeldVolume[];
 }
 
 /** Each needs a restic with its own memory. */
-const PARALLEL_COPIES = 3;
-const MOUNT_TIMEOUT_MS = 120_000;
+export const PARALLEL_COPIES = 3;
+export const MOUNT_TIMEOUT_MS = 120_000;
+
+export async function openClaimRun(base: SnapshotRun, pods: TemporaryPods): Promise<ClaimRun> {
+  const { storage, castle } = base.repository;
+  const earlier = (await readBackups(storage, castle)).flatMap(({ volumes }) => volumes?.held ?? []);
+  return { ...base, pods, earlier };
+}
 
 /** A claim that fails is listed as missing. @throws CastleError backup/… if the repository fails */
 export async function snapshotClaims(
@@ -74,9 +83,7 @@ export async function snapshotClaims(
   pods: TemporaryPods,
   plan: ClaimPlan,
 ): Promise<Snapshots> {
-  const { storage, castle } = base.repository;
-  const earlier = (await readBackups(storage, castle)).flatMap(({ volumes }) => volumes?.held ?? []);
-  const run = { ...base, pods, earlier };
+  const run = await openClaimRun(base, pods);
   const deleted = new Set<string>();
   const tasks = [
     ...plan.databases.map((database) => ({
@@ -125,7 +132,7 @@ export async function snapshotClaims(
   return result;
 }
 
-function findEarlier({ earlier }: ClaimRun, name: string): HeldVolume | undefined {
+export function findEarlier({ earlier }: ClaimRun, name: string): HeldVolume | undefined {
   return earlier.find(({ claim }) => claim === name);
 }
 
@@ -178,7 +185,7 @@ function mountForBackup(run: ClaimRun, { hooks }: HookGroup, name: string): Prom
   });
 }
 
-async function snapshotFiles(
+export async function snapshotFiles(
   run: ClaimRun,
   mounted: Mounted,
   writer: string | undefined,

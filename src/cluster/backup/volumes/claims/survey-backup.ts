@@ -29,6 +29,8 @@ export interface BackupSurvey {
   readonly foreign: BackupVolumes["foreign"];
   readonly plan: ClaimPlan;
   readonly saved?: Manifest["claims"];
+  /** All selected claims, as `missing` would list them. */
+  readonly included?: readonly Omit<BackupVolumes["missing"][number], "reason">[];
   /** The nodes that are Ready, beginning with those that have claims. */
   readonly nodes?: readonly string[];
 }
@@ -95,7 +97,10 @@ async function surveyCluster(
   const others = claims.filter((one) => !isOnDataDisk(one));
   const names = new Set([...plan.names, ...others.map(({ claim }) => claim)]);
   for (const { claim, request } of claims) if (explainTemporary(request, selection)) names.delete(claim);
-  if (names.size === 0) return { responds: true, foreign, plan };
+  const included = claims
+    .filter(({ choice }) => choice === "included")
+    .map((one) => ({ claim: one.claim, node: "", ...(!isOnDataDisk(one) && { storageClass: one.storageClass }) }));
+  if (names.size === 0) return { responds: true, foreign, plan, included };
   const definitions = (await readDefinitions(api, signal))
     .filter((one) => names.has(nameSaved(one)))
     .map(detachDefinition);
@@ -105,7 +110,7 @@ async function surveyCluster(
     .filter(isReady)
     .toSorted((one, other) => rank(one) - rank(other));
   const saved = { cluster: await readClusterUid(api, signal), definitions };
-  return { responds: true, foreign, plan, saved, nodes: ready.map(({ metadata }) => metadata.name) };
+  return { responds: true, foreign, plan, included, saved, nodes: ready.map(({ metadata }) => metadata.name) };
 }
 
 function describeForeign({

@@ -1,0 +1,112 @@
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
+import { formatBytes } from "../../../support/format.ts";
+import { runStep } from "../../../support/journal/step.ts";
+import { mapLimit } from "../../../support/map-limit.ts";
+import type { HeldVolume } from "../files/contents.ts";
+import { type ClaimRun, openClaimRun, PARALLEL_COPIES } from "../volumes/claims/snapshot-claims.ts";
+import type { TemporaryPods } from "../volumes/claims/temporary-pods.ts";
+import { runRestic } from "../volumes/restic.ts";
+import type { SnapshotRun } from "../volumes/snapshot-volumes.ts";
+import { assertRoom } from "./room.ts";
+import type { SaveRequest } from "./save-request.ts";
+import { openSource, type Source } from "./sources.ts";
+
+const [FIRST, SECOND] = ["save-running", "save-stopped"];
+
+/**
+ * Reads the volumes while their applications run, stops those, and reads what has changed. All that takes long or may
+ * fail comes before the stop: the check for room, the transfer, and reading it back.
+ * @returns the second snapshots. A volume without data has none.
+ */
+export async function readTwice(
+  session: Omit<SnapshotRun, "onProgress">,
+  pods: TemporaryPods,
+  request: SaveRequest,
+): Promise<readonly HeldVolume[]> {
+  const { report } = session;
+  const opened = await openClaimRun({ ...session, onProgress: () => undefined }, pods);
+  const inStep = (id: string): ClaimRun => ({
+    ...opened,
+    onProgress: (message) => report({ type: "progress", id, message }),
+  });
+  const { sources, isSound } = await runStep(
+    report,
+    { id: FIRST, title: "Volumes copied while their pods run" },
+    () => readRunning(inStep(FIRST), request),
+  );
+  await request.stopPods();
+  if (sources.length === 0) return [];
+  const { held } = await runStep(report, { id: SECOND, title: "Last changes saved" }, async () => {
+    const run = inStep(SECOND);
+    const held = await forEachClaim(request, sources, async ({ read }) => {
+      const volume = await read(run);
+      await (isSound ? checkIndexed(run, volume) : readBack(run, volume));
+      return { ...volume, stopped: true };
+    });
+    const detail = held.map(({ claim, snapshot }) => `${claim} in snapshot ${snapshot.slice(0, 8)}`);
+    return { held, detail: detail.join(", ") };
+  });
+  return held;
+}
+
+/** `isSound`: the repository has all data that its index lists, so a later snapshot can safely refer to any of it. */
+async function readRunning(run: ClaimRun, request: SaveRequest) {
+  const found = await forEachClaim(request, request.claims, (claim) => {
+    run.onProgress(`mounting ${claim.claim}`);
+    return openSource(run, claim, request.isReplaced);
+  });
+  await assertRoom(run, found);
+  const copied = await forEachClaim(request, found, async (source) => {
+    const volume = await source.read(run);
+    await readBack(run, volume);
+    return { source, volume };
+  });
+  const check = copied[0] && inspect(run, copied[0].volume, ["check", "--quiet"]).catch(ignoreFailure);
+  const sources: readonly Source[] = copied.map(({ source }) => source);
+  const bytes = copied.reduce((sum, { volume }) => sum + volume.bytes, 0);
+  return { sources, isSound: (await check) !== undefined, detail: formatBytes(bytes) };
+}
+
+/** Leaves out the claims for which the work fails or returns undefined. All work has ended before an error is thrown. */
+async function forEachClaim<Item extends { readonly claim: string }, Result>(
+  { onFailure }: SaveRequest,
+  items: readonly Item[],
+  work: (item: Item) => Promise<Result | undefined>,
+): Promise<readonly Result[]> {
+  const settled = await mapLimit(items, PARALLEL_COPIES, async (item) => {
+    const [result] = await Promise.allSettled([work(item)]);
+    return { claim: item.claim, result };
+  });
+  return settled.flatMap(({ claim, result }): Result[] => {
+    if (result.status === "fulfilled") return result.value === undefined ? [] : [result.value];
+    if (!isFailure(result.reason)) throw result.reason;
+    onFailure(claim, result.reason);
+    return [];
+  });
+}
+
+/** Also reads the parts that earlier backups have stored, which may have been damaged since. */
+async function readBack(run: ClaimRun, volume: HeldVolume): Promise<void> {
+  run.onProgress(`checking ${volume.claim}`);
+  await inspect(run, volume, ["dump", volume.snapshot, "/"]).catch((cause: unknown) => {
+    if (!isFailure(cause) || cause.code !== "backup/damaged") throw cause;
+    const hint = 'see "Repair a damaged repository" in docs/tasks/verify-backup.md';
+    throw new CastleError(cause.code, { message: cause.message, hint, cause });
+  });
+}
+
+/** Reads the snapshot's folders, and looks up each of its files' parts in the index. */
+async function checkIndexed(run: ClaimRun, volume: HeldVolume): Promise<void> {
+  await inspect(run, volume, ["stats", "--mode=raw-data", volume.snapshot]);
+}
+
+async function inspect(
+  { api, pods, repository, signal }: ClaimRun,
+  { node }: HeldVolume,
+  args: readonly string[],
+): Promise<readonly unknown[]> {
+  const via = { pod: await pods.provideMover(node) };
+  const command = { repository, node, via, args: [...args, "--no-lock"], discardsOutput: true, signal };
+  return runRestic(api, command);
+}

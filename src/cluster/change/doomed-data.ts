@@ -1,0 +1,66 @@
+import type { Effect, SavedVolume } from "../infrastructure/effects.ts";
+import type { HostFolder } from "../volumes/host-folders.ts";
+import type { LocatedVolume } from "../volumes/locations.ts";
+import type { ChangePlan } from "./change-plan.ts";
+import type { Losses } from "./losses.ts";
+import type { Obstacle, Unsaved } from "./not-saved.ts";
+import type { SystemDiskState } from "./system-disks.ts";
+
+/** What a plan destroys on the way to something else. A data disk that the owner deletes by name is not part of it. */
+export interface DoomedData {
+  readonly plan: ChangePlan;
+  /** The nodes that lose their system disks. */
+  readonly erased: readonly string[];
+  readonly lost: readonly LocatedVolume[];
+  readonly overwritten: readonly string[];
+  readonly folders: readonly HostFolder[];
+  /** The Kubernetes API has not listed `lost`. */
+  readonly isRecalled: boolean;
+}
+
+export interface SaveFindings {
+  /** Those that castle can save. */
+  readonly readable: readonly Pick<LocatedVolume, "claim" | "volume">[];
+  /** Those that an interrupted command has saved, and that no pod has used since. */
+  readonly saved: readonly SavedVolume[];
+  readonly unsaved: readonly Unsaved[];
+}
+
+export const NOTHING_TO_SAVE: SaveFindings = { readable: [], saved: [], unsaved: [] };
+
+/** Undefined if the plan destroys no data. */
+export function listDoomedData(plan: ChangePlan, losses: Losses): DoomedData | undefined {
+  const { erased, volumes: lost } = losses;
+  const overwritten = plan.effects.flatMap(nameOverwritten);
+  const folders = losses.folders.filter(({ isExcluded }) => !isExcluded);
+  const isRecalled = erased.length > 0 && losses.effects.some(({ kind }) => kind === "lose-unknown-volumes");
+  if (lost.length + overwritten.length + folders.length === 0 && !isRecalled) return undefined;
+  return { plan, erased, lost, overwritten, folders, isRecalled };
+}
+
+function nameOverwritten(effect: Effect): readonly string[] {
+  const isWhole = effect.kind === "overwrite-volume" && effect.folder === undefined;
+  return isWhole && effect.isRetained !== true ? [effect.claim] : [];
+}
+
+/** The nodes on which the doomed data of a volume may still be. */
+export function listHolders(
+  { copies }: Pick<LocatedVolume, "copies">,
+  erased: readonly string[],
+  disks: ReadonlyMap<string, SystemDiskState>,
+): readonly string[] {
+  const all = copies?.flat() ?? [...new Set([...disks.keys(), ...erased])];
+  const affected = all.filter((node) => erased.includes(node));
+  const isPresent = (node: string) => (disks.has(node) ? disks.get(node) !== "gone" : erased.includes(node));
+  return (affected.length > 0 ? affected : all).filter(isPresent);
+}
+
+/** For nodes that run no pods. */
+export function explainSilence(
+  nodes: readonly string[],
+  disks: ReadonlyMap<string, SystemDiskState>,
+): Obstacle | undefined {
+  const off = nodes.filter((node) => disks.get(node) === "off");
+  if (off.length === 0) return undefined;
+  return { reason: `${off.join(", ")} ${off.length === 1 ? "is" : "are"} switched off`, hint: "run castle start" };
+}

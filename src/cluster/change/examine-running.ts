@@ -1,0 +1,159 @@
+import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import { Nodes } from "../../clients/kubernetes/model/core.ts";
+import { isReady } from "../../clients/kubernetes/model/meta.ts";
+import { list } from "../../clients/kubernetes/model/read.ts";
+import { formatClaim, STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
+import type { VolumeSelection } from "../../spec/castle.ts";
+import { awaitFields } from "../../support/await-fields.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
+import { CLAIM_ROLE, INSTANCE } from "../backup/volumes/claims/base-backup.ts";
+import { listRecoveries } from "../backup/volumes/holds.ts";
+import { explainTemporary, isExcluded, type SurveyedClaim, surveyClaims } from "../backup/volumes/selection.ts";
+import type { CastleContext } from "../context/context.ts";
+import type { CastleRun } from "../infrastructure/castle-run.ts";
+import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
+import type { SavedVolume } from "../infrastructure/effects.ts";
+import { listAllVolumes } from "../volumes/foreign.ts";
+import type { HostFolder } from "../volumes/host-folders.ts";
+import { type LocatedVolume, locateVolumes } from "../volumes/locations.ts";
+import { type DoomedData, explainSilence, listHolders, type SaveFindings } from "./doomed-data.ts";
+import type { Obstacle, Unsaved } from "./not-saved.ts";
+import { readSystemDisks, type SystemDiskState } from "./system-disks.ts";
+
+interface Survey extends Awaited<ReturnType<typeof readCluster>> {
+  readonly doomed: DoomedData;
+  readonly selection: VolumeSelection;
+  readonly disks: ReadonlyMap<string, SystemDiskState>;
+}
+
+type Verdict = "unneeded" | "readable" | Obstacle | SavedVolume;
+
+/** Finds out which of the data can be saved. Undefined: the Kubernetes API does not respond. */
+export async function examineRunning(
+  context: CastleContext,
+  run: CastleRun,
+  doomed: DoomedData,
+): Promise<SaveFindings | undefined> {
+  if (doomed.isRecalled) return undefined;
+  const selection = run.castle.backup.volumes;
+  const names = [...doomed.lost.map(({ claim }) => claim), ...doomed.overwritten];
+  const read = await queryRunningCluster(run, (api, signal) => readCluster(api, names, signal)).catch(
+    ignoreFailure,
+  );
+  if (read === undefined) return undefined;
+  const survey = { ...read, doomed, selection, disks: await readSystemDisks(context, run) };
+  const overwritten = doomed.overwritten
+    .filter((claim) => doomed.lost.every((one) => one.claim !== claim))
+    .flatMap((claim) => locateOverwritten(survey, run, claim));
+  const verdicts = [...doomed.lost, ...overwritten].map((one) => ({ ...one, verdict: judge(survey, one) }));
+  return {
+    readable: verdicts.filter(({ verdict }) => verdict === "readable"),
+    saved: verdicts.flatMap(({ verdict }) => (typeof verdict === "object" && "claim" in verdict ? verdict : [])),
+    unsaved: [
+      ...verdicts.flatMap(({ claim, verdict }) =>
+        typeof verdict === "object" && "reason" in verdict ? { ...verdict, name: claim } : [],
+      ),
+      ...doomed.folders.flatMap((folder) => judgeFolder(survey, folder)),
+    ],
+  };
+}
+
+/** @param names they are surveyed as if `backup.volumes.include` had them */
+function readCluster(api: KubernetesApi, names: readonly string[], signal: AbortSignal) {
+  return awaitFields({
+    claims: surveyClaims(api, { include: ["*/*", ...names] }, signal),
+    holds: listRecoveries(api, signal),
+    located: locateVolumes(api, signal),
+    objects: listAllVolumes(api, signal),
+    ready: list(api, Nodes, { signal }).then((nodes) => nodes.filter(isReady).map(({ metadata }) => metadata.name)),
+  });
+}
+
+/** A claim without a volume has no data, but a data disk may have a folder of a deleted claim. */
+function locateOverwritten({ claims, located }: Survey, { castle }: CastleRun, claim: string): LocatedVolume[] {
+  const bound = claims.find((one) => one.claim === claim);
+  if (bound !== undefined) return located.filter(({ volume }) => volume === bound.name);
+  const hasDisks = castle.nodes.some(({ storage }) => storage !== undefined);
+  return hasDisks ? [{ claim, place: "data-disk", storageClass: STORAGE_CLASS }] : [];
+}
+
+function judge(survey: Survey, volume: LocatedVolume): Verdict {
+  const { claim, place, storageClass = "" } = volume;
+  const bound = survey.claims.find(({ name }) => name === volume.volume);
+  const { recovery } = survey.holds.find((hold) => formatClaim(hold.claim) === claim) ?? {};
+  if (isExcluded({ claim, storageClass }, survey.selection)) return "unneeded";
+  if (bound !== undefined && isTemporary(survey, bound)) return "unneeded";
+  const isReleased = bound === undefined && place === "nodes";
+  if (recovery?.save !== undefined && !isReleased) return { claim, ...recovery.save };
+  if (volume.volume === undefined) return "readable";
+  const holders = listHolders(volume, survey.doomed.erased, survey.disks);
+  if (place === "nodes" && holders.length === 0) return "unneeded";
+  if (isReleased) return judgeReleased(survey, volume);
+  if (bound !== undefined && hasOtherInstance(survey, bound)) return "unneeded";
+  const obstacle = place === "external" ? undefined : findUnready(survey, volume, holders);
+  // Its data was gone or given up when it got the hold, and its pods have waited since.
+  if (obstacle !== undefined && recovery?.isLost === true && recovery.overwrites !== true) return "unneeded";
+  if (bound?.choice !== "unprotected") return obstacle ?? "readable";
+  return {
+    reason: bound.reason ?? "castle cannot back it up",
+    hint: `copy the data yourself, and add ${claim} to backup.volumes.exclude`,
+  };
+}
+
+function isTemporary({ selection }: Survey, { request }: SurveyedClaim): boolean {
+  return explainTemporary(request, selection) !== undefined;
+}
+
+/** The owner has kept the volume of a deleted claim, unless its provisioner is about to delete it. */
+function judgeReleased({ objects }: Survey, { claim, volume }: LocatedVolume): Verdict {
+  const { spec } = objects.find(({ name }) => name === volume)?.object ?? {};
+  if (spec?.claimRef?.uid === undefined || spec.persistentVolumeReclaimPolicy === "Delete") return "unneeded";
+  return {
+    reason: `its PersistentVolume ${volume} has no claim`,
+    hint: `bind a claim to ${volume}, or delete that PersistentVolume if you no longer need the former data of ${claim}`,
+  };
+}
+
+/** Like a replica of a volume, another instance of a CloudNativePG database has the same data. */
+function hasOtherInstance({ claims, doomed, located, ready }: Survey, { database, request }: SurveyedClaim): boolean {
+  if (database === undefined || doomed.overwritten.length > 0) return false;
+  return claims.some(({ database: other, name, request: { metadata } }) => {
+    const { copies = [] } = located.find(({ volume }) => volume === name) ?? {};
+    return (
+      other === database &&
+      metadata.labels[CLAIM_ROLE] === "PG_DATA" &&
+      metadata.labels[INSTANCE] !== request.metadata.labels[INSTANCE] &&
+      metadata.annotations["cnpg.io/pvcStatus"] === "ready" &&
+      doomed.lost.every(({ volume }) => volume !== name) &&
+      copies.flat().some((node) => ready.includes(node))
+    );
+  });
+}
+
+/** One replica is enough to read a volume. Otherwise, each of the nodes may be the one that has the data. */
+function findUnready(
+  { disks, ready }: Survey,
+  { copies = [] }: LocatedVolume,
+  holders: readonly string[],
+): Obstacle | undefined {
+  const unready = holders.filter((node) => !ready.includes(node) || disks.get(node) === "off");
+  const isReplicated = copies.some((group) => group.length > 1);
+  if (unready.length === 0 || (isReplicated && unready.length < holders.length)) return undefined;
+  return (
+    explainSilence(unready, disks) ?? {
+      reason: `${unready.join(", ")} ${unready.length === 1 ? "is" : "are"} not Ready`,
+      hint: "bring the node back; castle doctor shows what is wrong with it",
+    }
+  );
+}
+
+function judgeFolder({ doomed, disks }: Survey, { workload, node, path }: HostFolder): Unsaved[] {
+  if (listHolders({ ...(node !== undefined && { copies: [[node]] }) }, doomed.erased, disks).length === 0) return [];
+  return [
+    {
+      name: `${workload} in ${path}`,
+      reason: "it is a hostPath folder without a claim",
+      hint: `give ${workload} a claim for that folder, or add ${path} to backup.volumes.exclude`,
+    },
+  ];
+}

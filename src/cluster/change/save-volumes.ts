@@ -1,0 +1,87 @@
+import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import { formatClaim } from "../../manifests/platform/storage/layout.ts";
+import type { CastleError } from "../../support/errors/castle-error.ts";
+import { isFailure } from "../../support/errors/failure.ts";
+import { asSubsteps, runStep } from "../../support/journal/step.ts";
+import type { SavedClaim } from "../backup/files/contents.ts";
+import type { SaveRequest } from "../backup/save/save-request.ts";
+import { nameSaved, readDefinitions } from "../backup/volumes/claims/definitions.ts";
+import { listRecoveries } from "../backup/volumes/holds.ts";
+import { addStoredAccess } from "../context/backups.ts";
+import type { CastleContext } from "../context/context.ts";
+import { withApiRetry, withClusterApi } from "../infrastructure/cluster-access.ts";
+import type { SavedVolume } from "../infrastructure/effects.ts";
+import type { DrainingRun } from "../node/drain/draining-run.ts";
+import { describeUnsaved, notSavedError, toObstacle } from "./not-saved.ts";
+import type { StoppedClaims } from "./stopped-claims.ts";
+import { takeBackup } from "./take-backup.ts";
+
+interface Save {
+  readonly claims: readonly string[];
+  readonly isReplaced: boolean;
+  readonly stopped: StoppedClaims;
+}
+
+const STEP = { id: "save", title: "Volumes saved" };
+
+/**
+ * Backs up these claims with every write, and leaves their pods stopped. Each hold records its claim's snapshot.
+ * @returns those that had data
+ * @throws CastleError volume/not-saved, lifecycle/drain-blocked; the pods then run again
+ */
+export async function saveVolumes(
+  context: CastleContext,
+  run: DrainingRun,
+  save: Save,
+): Promise<readonly SavedVolume[]> {
+  const giveUp = (claims: readonly string[], error: CastleError) => {
+    const unsaved = claims.map((name) => ({ ...toObstacle(error), name }));
+    if (context.acceptsDataLoss !== true) throw notSavedError(context, unsaved, error);
+    for (const message of describeUnsaved(unsaved)) run.report({ type: "warning", message });
+  };
+  try {
+    const { saved } = await runStep(run.report, STEP, () =>
+      withClusterApi(run, (api) => takeSave(context, run, api, { ...save, giveUp })),
+    );
+    return saved;
+  } catch (error) {
+    const isExplained = !isFailure(error) || ["volume/not-saved", "lifecycle/drain-blocked"].includes(error.code);
+    if (isExplained || context.acceptsDataLoss !== true) await save.stopped.release(save.claims);
+    if (isExplained) throw error;
+    giveUp(save.claims, error);
+    return [];
+  }
+}
+
+async function takeSave(
+  context: CastleContext,
+  run: DrainingRun,
+  api: KubernetesApi,
+  { claims, isReplaced, stopped, giveUp }: Save & { giveUp: (claims: string[], error: CastleError) => void },
+) {
+  const { castle, signal, store } = run;
+  const report = asSubsteps(STEP.id, run.report);
+  const [all, holds] = await withApiRetry(run, () =>
+    Promise.all([readDefinitions(api, signal), listRecoveries(api, signal)]),
+  );
+  const definitions: readonly SavedClaim[] = all.filter((one) => claims.includes(nameSaved(one)));
+  const save: SaveRequest = {
+    command: `castle ${run.verb}`,
+    isReplaced,
+    claims: claims.map((claim) => ({
+      claim,
+      definition: definitions.find((one) => nameSaved(one) === claim),
+      isWaiting: holds.some((hold) => formatClaim(hold.claim) === claim),
+    })),
+    stopPods: () => stopped.stop({ api, report, signal }, definitions),
+    onFailure: (claim, error) => giveUp([claim], error),
+  };
+  const { include = [], ...rest } = castle.backup.volumes;
+  const backup = { ...castle.backup, volumes: { ...rest, include: [...include, ...claims] } };
+  const selecting = { ...run, report, castle: { ...castle, backup } };
+  const { storage, name, taken, volumes } = await takeBackup(await addStoredAccess(context, store), { save }, selecting);
+  const state = { backup: `${storage.description}/${name}`, taken: taken.toISOString() };
+  const saved = (volumes?.held ?? []).map(({ claim, snapshot }) => ({ ...state, claim, snapshot }));
+  await stopped.record(api, saved, { isLost: !isReplaced });
+  return { saved, detail: saved.length === 0 ? "none has data" : state.backup };
+}
