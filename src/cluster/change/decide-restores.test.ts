@@ -7,7 +7,6 @@ import { Secret } from "../../support/secret.ts";
 import { sha256 } from "../../support/sha256.ts";
 import type { Copy } from "../backup/volumes/claims/volume-content.ts";
 import { NO_RECOVERY } from "../backup/volumes/claims/wal-archive.ts";
-import { refuseUnrecoverable } from "./archived-databases.ts";
 import { assertClaimsRestored } from "./claim-recovery.ts";
 import { decideRestores, listRestoreEffects } from "./decide-restores.ts";
 import type { Candidate } from "./lost-claims.ts";
@@ -73,7 +72,7 @@ async function plan(
         });
   const decisions = await decideRestores(open, { exclude }, candidates);
   const effects = listRestoreEffects(decisions);
-  return { effects, ...describeDecisions(decisions, effects), refusals: refuseUnrecoverable(decisions) };
+  return { effects, ...describeDecisions(decisions, effects, new Date("2027-01-05")) };
 }
 
 it("promises the newest snapshot, and allows no other write", async () => {
@@ -201,7 +200,7 @@ function createInstance(archive: Partial<WalArchive>): Candidate & Required<Pick
   const labels = { "cnpg.io/cluster": "pg", "cnpg.io/pvcRole": "PG_DATA" };
   const claim = { ...saved.claim, metadata: { ...saved.claim.metadata, labels } };
   const walArchive = { name: "s3://wal/pg", instances: 1, ...archive };
-  return { ...candidate, isReachable: true, saved: { ...saved, claim, walArchive } };
+  return { ...candidate, saved: { ...saved, claim, walArchive } };
 }
 
 const database = [createCopy("2027-01-01", { claim: "home/pg-1" })];
@@ -211,28 +210,33 @@ it("leaves a database with a WAL archive to its own recovery, unless the owner a
   expect(await plan(database, [instance])).toMatchObject({
     effects: [{ kind: "check-volume", claim: "home/pg-1" }],
     notes: [expect.stringContaining("CloudNativePG recovers it from its WAL archive s3://wal/pg")],
-    refusals: [],
   });
   const asked = { ...instance, recovery: { saved: instance.saved, source: "home/pg-1" } };
   for (const candidate of [asked, createInstance({ isBypassed: true, obstacle: NO_RECOVERY })])
     expect(await plan(database, [candidate])).toMatchObject({
       effects: [{ kind: "restore-volume" }],
       notes: [expect.stringContaining("returns from"), expect.stringContaining("starts a new timeline")],
-      refusals: [],
     });
 });
 
-it.each([
-  [{ obstacle: NO_RECOVERY }, true, 1],
-  [{ defect: "its WAL archiving does not work" }, true, 1],
-  [{ obstacle: NO_RECOVERY }, false, 0],
-  [{ obstacle: NO_RECOVERY, instances: 2 }, true, 0],
-  [{ obstacle: "its Cluster needs a new serverName to archive to" }, true, 0],
-])(
-  "refuses to destroy a running database that would not recover: %o",
-  async (archive, isReachable, count) => {
-    const { notes, refusals } = await plan(database, [{ ...createInstance(archive), isReachable }]);
+it.each([{ obstacle: NO_RECOVERY }, { defect: "its WAL archiving does not work" }])(
+  "says that a lost database would not recover: %o",
+  async (archive) => {
+    const { notes } = await plan(database, [createInstance(archive)]);
     expect(notes).toEqual([expect.stringContaining("it does not start until you choose")]);
-    expect(refusals).toHaveLength(count);
   },
 );
+
+it("restores exactly the saved snapshot, also if a database has an archive, or if the snapshot is empty", async () => {
+  const empty = createCopy("2027-01-02", { claim: "home/pg-1", files: 0, bytes: 0 });
+  const instance = createInstance({});
+  const save = { backup: empty.backup, snapshot: empty.snapshot, taken: empty.taken };
+  const saved = [{ ...instance, recovery: { saved: instance.saved, save } }];
+  expect((await plan([empty, ...database], saved)).effects).toMatchObject([
+    { kind: "restore-volume", snapshot: empty.snapshot, isSaved: true },
+  ]);
+  expect(await plan(database, saved)).toMatchObject({
+    effects: [],
+    notes: [expect.stringContaining("lacks the snapshot")],
+  });
+});

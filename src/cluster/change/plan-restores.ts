@@ -47,7 +47,7 @@ export async function planRestores(
   const isNewEtcd = startsEmptyEtcd(castle, effects);
   const queried = await queryCandidates(run, effects);
   const uncreated = run && queried && runsUp && !isNewEtcd ? await listUncreated(run, open, queried) : [];
-  const candidates =
+  const candidates: readonly Candidate[] =
     queried?.concat(uncreated) ??
     (isNewEtcd && (run !== undefined || lost.length > 0)
       ? await listSavedCandidates(store, open, lost)

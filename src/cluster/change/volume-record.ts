@@ -24,7 +24,7 @@ import {
 
 const recordShape = z.object({
   at: z.string(),
-  volumes: z.array(locatedVolumeShape),
+  volumes: z.array(locatedVolumeShape).readonly(),
   /** `stopped`: no other data can have come since. `wiped`: a command has saved it, or was allowed to lose it. */
   state: z.enum(["stopped", "wiped"]).optional(),
 });
