@@ -9,6 +9,7 @@ import { stopAfterFailure } from "./one-castle.ts";
 
 const RECOVERY = { bootstrap: { recovery: { source: "archive" } } };
 const RECOVERS = "CloudNativePG recovers it from its WAL archive s3://backups/wal/pg";
+const LOSE = ["down", "--delete-volumes", "--yes"];
 const RESTORE = ["volumes", "restore", "default/pg-1", "--yes"];
 
 describe.skipIf(!canRunLab)("CloudNativePG with a WAL archive", () => {
@@ -16,7 +17,7 @@ describe.skipIf(!canRunLab)("CloudNativePG with a WAL archive", () => {
   let s3: S3Server;
   let pg: ArchivedDatabase;
 
-  const plan = () => castle.try("rebuild", "--dry-run");
+  const plan = () => castle.try(...LOSE, "--dry-run");
   const succeed = async (...args: string[]) => {
     const { exitCode, stdout, stderr } = await castle.try(...args);
     expect(exitCode === 0 ? "" : stdout + stderr).toBe("");
@@ -42,18 +43,17 @@ backup: { volumes: { include: ["*/*"] } }
 
   stopAfterFailure();
 
-  it("is not rebuilt while its Cluster would start empty", async () => {
-    const { exitCode, stderr } = await castle.try("rebuild", "--yes");
-    expect([exitCode, stderr]).toEqual([1, expect.stringContaining("its Cluster has no bootstrap.recovery")]);
-    expect(await pg.readRows()).toBe("1,2,3");
+  it("is named in a plan while its Cluster would start empty", async () => {
+    expect((await plan()).stdout).toContain("its Cluster has no bootstrap.recovery");
   });
 
-  it("recovers its newest rows itself after a rebuild", async () => {
+  it("recovers its newest rows itself in a new cluster", async () => {
     const move = [{ op: "move", from: "/spec/bootstrap/initdb", path: "/spec/bootstrap/recovery" }];
     await castle.kubectl("patch", "cluster/pg", "--type=json", "-p", JSON.stringify(move));
     await pg.define(RECOVERY);
     const archive = await pg.listArchive();
-    expect(await succeed("rebuild", "--yes")).toContain(RECOVERS);
+    expect(await succeed(...LOSE)).toContain(RECOVERS);
+    await succeed("up");
     expect(await pg.readRows()).toBe("1,2,3");
     await pg.insert(4);
     expect(await pg.listArchive()).toMatchObject(archive);
@@ -64,7 +64,7 @@ backup: { volumes: { include: ["*/*"] } }
     await castle.run("backup");
     await pg.insert(5, 6);
     const archive = await pg.listArchive();
-    await castle.run("reset", "--yes");
+    await castle.run(...LOSE);
     expect(await succeed("restore", "newest", "--dry-run")).toContain(RECOVERS);
     expect(await succeed("restore", "newest", "--yes")).not.toContain("may have started empty");
     expect(await pg.readRows()).toBe("1,2,3,4,5,6");
@@ -81,7 +81,7 @@ backup: { volumes: { include: ["*/*"] } }
     expect(await pg.recoverRows()).toBe("1,2,3,4,5,6,7");
   });
 
-  it("is not rebuilt until the archive has a base backup of the restored data", async () => {
+  it("is named in a plan until the archive has a base backup of the restored data", async () => {
     expect((await plan()).stdout).toContain("no completed Backup of CloudNativePG has its current data");
     await pg.backUp("third");
     expect((await plan()).stdout).toContain(RECOVERS);
@@ -97,7 +97,7 @@ backup: { volumes: { include: ["*/*"] } }
     await pg.readRows();
     await pg.insert(18);
     const archive = await pg.listArchive();
-    await castle.run("reset", "--yes");
+    await castle.run(...LOSE);
     const { exitCode, stderr } = await castle.try("up", "--yes");
     expect([exitCode, stderr]).toEqual([1, expect.stringContaining("castle volumes restore default/pg-1")]);
     await castle.run(...RESTORE);
@@ -110,5 +110,11 @@ backup: { volumes: { include: ["*/*"] } }
       Object.keys(await pg.listArchive()).filter((key) => key.includes(".partial") && !(key in archive)),
     ).toEqual([]);
     expect(await pg.recoverRows()).toBe("1,2,3,4,15,16,17,18");
+  });
+
+  it("keeps every row through a rebuild, although it could not recover", async () => {
+    await pg.insert(29);
+    await succeed("rebuild", "--yes");
+    expect(await pg.readRows()).toBe("1,2,3,4,15,16,17,28,29");
   });
 });

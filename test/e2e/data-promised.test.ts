@@ -79,7 +79,7 @@ describe.skipIf(!canRunLab)("the data of hostPath volumes without a node affinit
     const { exitCode, stderr } = await castle.try("replace", WORKER, "--yes");
     expect([exitCode, stderr]).toEqual([
       0,
-      expect.stringContaining("The data of default/photos returns from the backup"),
+      expect.stringContaining("default/photos in snapshot"),
     ]);
     await castle.kubectl("scale", "deployment/photos", "--replicas=1");
     expect(await hash("photos")).toBe(saved);

@@ -5,7 +5,7 @@ const downFlags = {
   ...changeFlags,
   ...dataLossFlag,
   ...untestedFlag,
-  deleteVolumes: switchFlag("Also delete the data disks with all their volumes, without saving those"),
+  deleteVolumes: switchFlag("Delete all volumes without saving them, also the data disks"),
 } as const;
 
 export type DownFlags = FlagValues<typeof downFlags>;

@@ -32,6 +32,8 @@ export interface ChangePlan {
   readonly backupVolumes?: VolumeList | undefined;
   /** Longhorn may delete the volumes that are newer than that backup. */
   readonly mayDeleteOrphans?: boolean;
+  /** The owner has asked for the deletion of the volumes, so they are not saved. */
+  readonly deletesVolumes?: boolean;
   /** The command calls `run.save` itself, because the pods can run during its first steps. */
   readonly savesLater?: boolean;
   /** An interrupted run has saved what this one destroys, and has left a cluster that may not respond. */

@@ -6,7 +6,7 @@ import type { Losses } from "./losses.ts";
 import type { Obstacle, Unsaved } from "./not-saved.ts";
 import type { SystemDiskState } from "./system-disks.ts";
 
-/** What a plan destroys on the way to something else. A data disk that the owner deletes by name is not part of it. */
+/** What a plan destroys on the way to something else. */
 export interface DoomedData {
   readonly plan: ChangePlan;
   /** The nodes that lose their system disks. */
@@ -28,8 +28,9 @@ export interface SaveFindings {
 
 export const NOTHING_TO_SAVE: SaveFindings = { readable: [], saved: [], unsaved: [] };
 
-/** Undefined if the plan destroys no data. */
+/** Undefined if the plan destroys no data, or only what the owner deletes by name. */
 export function listDoomedData(plan: ChangePlan, losses: Losses): DoomedData | undefined {
+  if (plan.deletesVolumes === true) return undefined;
   const { erased, volumes: lost } = losses;
   const overwritten = plan.effects.flatMap(nameOverwritten);
   const folders = losses.folders.filter(({ isExcluded }) => !isExcluded);

@@ -4,6 +4,7 @@ import { closeLab } from "../../lab/daemon/close.ts";
 import { hasContent, hasDataDisks, pruneLab } from "../../lab/kept-data.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { resolveLabFolders } from "./find-lab.ts";
+import { describeLostClaims } from "./lost-claims.ts";
 
 export interface LabDownOptions {
   readonly file: string;
@@ -34,7 +35,9 @@ export async function takeLabDown(
     hasVolumes && deleteVolumes && "its data disks and all their volumes",
   ].filter((loss) => loss !== false);
   const isLossy = !keepDisks && losses.length > 0;
-  const what = `remove lab ${lab}${isLossy ? ` with ${losses.join(", ")}` : ""}`;
+  const ages = isLossy ? await describeLostClaims(context, { lab, file, deleteVolumes }) : [];
+  const change = `remove lab ${lab}${isLossy ? ` with ${losses.join(", ")}` : ""}`;
+  const what = [change, ...ages.map((sentence) => sentence.slice(0, -1))].join(". ");
   const keptVolumes = hasVolumes && !deleteVolumes;
   const result = { lab, kept: keepDisks, keptVolumes, what };
   if (dryRun) return result;

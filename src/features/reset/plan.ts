@@ -17,7 +17,7 @@ export function planFullWipe(castle: Castle): NodeChangePlan {
     question: describeWipe(castle),
     machines: castle.nodes.map(planMachine("wiped")),
     notes: [
-      "All data in etcd and on the nodes' system disks is lost; secrets and certificates remain in the secret store.",
+      "All data in etcd is lost, and the nodes' system disks are wiped; secrets and certificates remain in the secret store.",
     ],
   };
 }

@@ -116,7 +116,7 @@ function planDeletions(
     .map(({ name }) => name)
     .join(", ");
   const parts = [
-    `delete the machines of cluster ${castle.name} (${listed || "none exist"}) with all data on their ${disks.length > 0 ? "system " : ""}disks`,
+    `delete the machines of cluster ${castle.name} (${listed || "none exist"}) with ${request.deleteVolumes ? "all data on " : ""}their ${disks.length > 0 ? "system " : ""}disks`,
     disks.length > 0 && `${request.deleteVolumes ? "delete" : "keep"} all volumes on ${describeDisks(disks)}`,
     physical && `leave ${physical} running with all data (to wipe physical machines, run castle reset first)`,
   ];
@@ -128,6 +128,7 @@ function planDeletions(
   return {
     effects,
     question: parts.filter(Boolean).join(", and "),
+    deletesVolumes: request.deleteVolumes,
     disks,
     names: machines.map(({ name }) => name),
   };
