@@ -48,8 +48,7 @@ bootstrap: [{ manifests: ["@${await counter.define(WORKER)}"] }]
     ["started machines", DOWN, [DOWN, ["up"]]],
   ])("survives a kill after %s of %j", async (moment, killed, commands) => {
     const before = await counter.read();
-    const isMoment = (line: string) => line.replace(/ save\//, " ") === moment;
-    expect((await killCommand(castle, killed, isMoment)).at).toBeDefined();
+    expect((await killCommand(castle, killed, moment)).at).toBeDefined();
     for (const command of commands) await castle.run(...command);
     expect((await counter.read(before)).lost).toEqual([]);
   });

@@ -24,6 +24,7 @@ import { holdClaims, listHeldClaims } from "./hold-claims.ts";
 import { type Candidate, findCandidates, listEmptied, listHeldCandidates } from "./lost-claims.ts";
 import { describeDecisions, startsEmptyEtcd } from "./plan-restores.ts";
 import type { ChangeReview } from "./review.ts";
+import type { StoppedClaims } from "./stopped-claims.ts";
 
 /**
  * Carries out the restores of a plan. Claims that the plan could not see, for example because the API was down, get the
@@ -122,11 +123,10 @@ export function createRecovery(
   };
 
   /** Says why pods wait after a command has failed, for example at its drain. */
-  const explain = async (error: unknown): Promise<never> => {
-    const held = placed.length > 0 && (await queryRunningCluster(run, listRecoveries).catch(() => undefined));
-    const names = (held || placed)
-      .map(({ claim }) => formatClaim(claim))
-      .filter((claim) => !recovery.checked.has(claim));
+  const explain = (error: unknown, { claims, released }: StoppedClaims): never => {
+    const names = [...new Set([...placed.map(({ claim }) => formatClaim(claim)), ...claims])].filter(
+      (claim) => !recovery.checked.has(claim) && !released.has(claim),
+    );
     if (names.length > 0)
       run.report({
         type: "warning",

@@ -17,7 +17,7 @@ import {
   updateRecovery,
 } from "../backup/volumes/holds.ts";
 import { stopPods, type VolumeAccess } from "../backup/volumes/stop-workloads.ts";
-import { queryRunningCluster, withApiRetry, withClusterApi } from "../infrastructure/cluster-access.ts";
+import { withApiRetry, withClusterApi } from "../infrastructure/cluster-access.ts";
 import { type Effect, type SavedVolume, selectAffected } from "../infrastructure/effects.ts";
 import { uncordonNode } from "../node/drain/cordon.ts";
 import { drainNode } from "../node/drain/drain-node.ts";
@@ -31,6 +31,7 @@ export class StoppedClaims {
   readonly #effects: readonly Effect[];
   /** The node of each claim that had no hold before. */
   readonly #own = new Map<string, string | undefined>();
+  readonly released = new Set<string>();
 
   constructor(run: DrainingRun, effects: readonly Effect[]) {
     [this.#run, this.#effects] = [run, effects];
@@ -107,12 +108,16 @@ export class StoppedClaims {
     if (!claims.some((claim) => this.#own.has(claim))) return;
     const run = { ...this.#run, signal: AbortSignal.timeout(CLEANUP_TIMEOUT_MS) };
     const releasing = async () => {
-      const holds = (await queryRunningCluster(run, (api, signal) => this.#listUntouched(api, signal))) ?? [];
-      const chosen = holds.filter(({ claim }) => claims.includes(formatClaim(claim)));
-      await withClusterApi(run, (api) =>
-        releaseHolds(api, chosen, run.signal, () => createBarePods({ ...run, api }, chosen)),
-      );
-      for (const { claim } of chosen) this.#own.delete(formatClaim(claim));
+      const held = await withClusterApi(run, async (api) => {
+        const untouched = await this.#listUntouched(api, run.signal);
+        const chosen = untouched.filter(({ claim }) => claims.includes(formatClaim(claim)));
+        await releaseHolds(api, chosen, run.signal, () => createBarePods({ ...run, api }, chosen));
+        return listRecoveries(api, run.signal);
+      });
+      for (const claim of claims.filter((one) => held.every((hold) => formatClaim(hold.claim) !== one))) {
+        this.#own.delete(claim);
+        this.released.add(claim);
+      }
     };
     await Promise.allSettled([releasing()]);
   }
