@@ -25,7 +25,9 @@ describe.skipIf(!canRunLab)("restores that do not finish at once", () => {
     const { saved } = await backUp(castle);
     Object.assign(castle.env, { AWS_SECRET_ACCESS_KEY: "outdated" });
     expect((await castle.try("rebuild", "--yes")).stderr).toContain("volume/not-saved");
-    expect((await castle.try("rebuild", "--yes", "--accept-data-loss")).stderr).toContain("volume/not-restored");
+    expect((await castle.try("rebuild", "--yes", "--accept-data-loss")).stderr).toContain(
+      "volume/not-restored",
+    );
     Object.assign(castle.env, s3.environment);
     await castle.run("up");
     await apps.expectData(saved);

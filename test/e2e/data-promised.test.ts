@@ -77,10 +77,7 @@ describe.skipIf(!canRunLab)("the data of hostPath volumes without a node affinit
     await castle.kubectl("scale", "deployment/photos", "--replicas=0");
     await castle.kubectl("wait", "--for=delete", "pod", "-l=name=photos");
     const { exitCode, stderr } = await castle.try("replace", WORKER, "--yes");
-    expect([exitCode, stderr]).toEqual([
-      0,
-      expect.stringContaining("default/photos in snapshot"),
-    ]);
+    expect([exitCode, stderr]).toEqual([0, expect.stringContaining("default/photos in snapshot")]);
     await castle.kubectl("scale", "deployment/photos", "--replicas=1");
     expect(await hash("photos")).toBe(saved);
     await castle.run("backup", "--keep=1");

@@ -55,7 +55,11 @@ export async function applyChange<P extends ChangePlan, T>(
   if (hasEffect(effects, "delete-etcd")) await recordWipe(run);
   await claims.hold(effects);
 
-  const apply = () => change.apply(run, agreed.plan).catch(saves.releaseAfter).catch((error: unknown) => claims.explain(error, saves.stopped));
+  const apply = () =>
+    change
+      .apply(run, agreed.plan)
+      .catch(saves.releaseAfter)
+      .catch((error: unknown) => claims.explain(error, saves.stopped));
   const result = await withSavedSecrets(context, run, change.secrets, apply);
   await saves.releaseReplaced();
 

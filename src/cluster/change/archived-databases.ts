@@ -1,6 +1,4 @@
-import {
-  describeArchive,
-} from "../backup/volumes/claims/wal-archive.ts";
+import { describeArchive } from "../backup/volumes/claims/wal-archive.ts";
 import { findDatabase } from "../backup/volumes/selection.ts";
 import type { Decision } from "./decide-restores.ts";
 

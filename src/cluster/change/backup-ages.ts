@@ -17,7 +17,8 @@ export async function describeBackupAges(
   const sentences = new Map<string, readonly string[]>();
   for (const claim of names) {
     const { taken } =
-      listing.copies.find((one) => !one.isMissing && (one.claim === claim || one.covers?.includes(claim))) ?? {};
+      listing.copies.find((one) => !one.isMissing && (one.claim === claim || one.covers?.includes(claim))) ??
+      {};
     const sentence =
       taken === undefined
         ? "No backup has the data of CLAIMS."

@@ -40,7 +40,9 @@ export const changePlan = z
         }),
       )
       .optional()
-      .describe("The snapshots that the command, or an interrupted one, has taken before it destroyed their volumes"),
+      .describe(
+        "The snapshots that the command, or an interrupted one, has taken before it destroyed their volumes",
+      ),
     variables,
   })
   .optional()

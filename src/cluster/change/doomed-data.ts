@@ -63,5 +63,8 @@ export function explainSilence(
 ): Obstacle | undefined {
   const off = nodes.filter((node) => disks.get(node) === "off");
   if (off.length === 0) return undefined;
-  return { reason: `${off.join(", ")} ${off.length === 1 ? "is" : "are"} switched off`, hint: "run castle start" };
+  return {
+    reason: `${off.join(", ")} ${off.length === 1 ? "is" : "are"} switched off`,
+    hint: "run castle start",
+  };
 }

@@ -8,7 +8,12 @@ import { awaitFields } from "../../support/await-fields.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { CLAIM_ROLE, INSTANCE } from "../backup/volumes/claims/base-backup.ts";
 import { listRecoveries } from "../backup/volumes/holds.ts";
-import { explainTemporary, isExcluded, type SurveyedClaim, surveyClaims } from "../backup/volumes/selection.ts";
+import {
+  explainTemporary,
+  isExcluded,
+  type SurveyedClaim,
+  surveyClaims,
+} from "../backup/volumes/selection.ts";
 import type { CastleContext } from "../context/context.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
@@ -48,7 +53,9 @@ export async function examineRunning(
   const verdicts = [...doomed.lost, ...overwritten].map((one) => ({ ...one, verdict: judge(survey, one) }));
   return {
     readable: verdicts.filter(({ verdict }) => verdict === "readable"),
-    saved: verdicts.flatMap(({ verdict }) => (typeof verdict === "object" && "claim" in verdict ? verdict : [])),
+    saved: verdicts.flatMap(({ verdict }) =>
+      typeof verdict === "object" && "claim" in verdict ? verdict : [],
+    ),
     unsaved: [
       ...verdicts.flatMap(({ claim, verdict }) =>
         typeof verdict === "object" && "reason" in verdict ? { ...verdict, name: claim } : [],
@@ -65,12 +72,18 @@ function readCluster(api: KubernetesApi, names: readonly string[], signal: Abort
     holds: listRecoveries(api, signal),
     located: locateVolumes(api, signal),
     objects: listAllVolumes(api, signal),
-    ready: list(api, Nodes, { signal }).then((nodes) => nodes.filter(isReady).map(({ metadata }) => metadata.name)),
+    ready: list(api, Nodes, { signal }).then((nodes) =>
+      nodes.filter(isReady).map(({ metadata }) => metadata.name),
+    ),
   });
 }
 
 /** A claim without a volume has no data, but a data disk may have a folder of a deleted claim. */
-function locateOverwritten({ claims, located }: Survey, { castle }: CastleRun, claim: string): LocatedVolume[] {
+function locateOverwritten(
+  { claims, located }: Survey,
+  { castle }: CastleRun,
+  claim: string,
+): LocatedVolume[] {
   const bound = claims.find((one) => one.claim === claim);
   if (bound !== undefined) return located.filter(({ volume }) => volume === bound.name);
   const hasDisks = castle.nodes.some(({ storage }) => storage !== undefined);
@@ -115,7 +128,10 @@ function judgeReleased({ objects }: Survey, { claim, volume }: LocatedVolume): V
 }
 
 /** Like a replica of a volume, another instance of a CloudNativePG database has the same data. */
-function hasOtherInstance({ claims, doomed, located, ready }: Survey, { database, request }: SurveyedClaim): boolean {
+function hasOtherInstance(
+  { claims, doomed, located, ready }: Survey,
+  { database, request }: SurveyedClaim,
+): boolean {
   if (database === undefined || doomed.overwritten.length > 0) return false;
   return claims.some(({ database: other, name, request: { metadata } }) => {
     const { copies = [] } = located.find(({ volume }) => volume === name) ?? {};
@@ -148,7 +164,8 @@ function findUnready(
 }
 
 function judgeFolder({ doomed, disks }: Survey, { workload, node, path }: HostFolder): Unsaved[] {
-  if (listHolders({ ...(node !== undefined && { copies: [[node]] }) }, doomed.erased, disks).length === 0) return [];
+  if (listHolders({ ...(node !== undefined && { copies: [[node]] }) }, doomed.erased, disks).length === 0)
+    return [];
   return [
     {
       name: `${workload} in ${path}`,

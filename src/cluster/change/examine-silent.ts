@@ -11,7 +11,13 @@ import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { withClusterAccess } from "../infrastructure/cluster-access.ts";
 import { listDataDisks } from "../infrastructure/data-disks.ts";
 import { isLostWith, type LocatedVolume, locateVolumes } from "../volumes/locations.ts";
-import { type DoomedData, explainSilence, listHolders, NOTHING_TO_SAVE, type SaveFindings } from "./doomed-data.ts";
+import {
+  type DoomedData,
+  explainSilence,
+  listHolders,
+  NOTHING_TO_SAVE,
+  type SaveFindings,
+} from "./doomed-data.ts";
 import type { Obstacle, Unsaved } from "./not-saved.ts";
 import { readSystemDisks, type SystemDiskState } from "./system-disks.ts";
 import { readRecordedState } from "./volume-record.ts";
@@ -69,7 +75,8 @@ async function findLost(
   const names = volumes
     .filter((one) => one.claim !== "unclaimed" && isWanted(context, one))
     .flatMap((one) => (listHolders(one, erased, disks).length > 0 ? one.claim : []));
-  if (names.length === 0 && exact === undefined && !isFinal) names.push(`any volume on ${present.join(", ")}`);
+  if (names.length === 0 && exact === undefined && !isFinal)
+    names.push(`any volume on ${present.join(", ")}`);
   const obstacle: Obstacle = explainSilence(present, disks) ?? {
     reason: NO_API,
     hint: "bring the API back: castle doctor shows what is wrong, and castle restore replaces a lost etcd without a wipe",
@@ -90,8 +97,13 @@ async function findOverwritten(
   const mayHaveData = { nodes: hasMachines, "data-disk": run && dataDisks?.length !== 0, external: true };
   const hint = "restore without --overwrite-volumes first, which brings the API back";
   return overwritten.flatMap((claim) => {
-    const volume = plan.backupVolumes?.volumes.find((one) => one.claim === claim) ?? { claim, place: "nodes" };
-    return mayHaveData[volume.place] === true && isWanted(context, volume) ? { name: claim, reason: NO_API, hint } : [];
+    const volume = plan.backupVolumes?.volumes.find((one) => one.claim === claim) ?? {
+      claim,
+      place: "nodes",
+    };
+    return mayHaveData[volume.place] === true && isWanted(context, volume)
+      ? { name: claim, reason: NO_API, hint }
+      : [];
   });
 }
 

@@ -79,7 +79,13 @@ export async function findLosses(
     .filter(({ volume }) => !kept.has(volume))
     .map(({ volume, ...place }): Effect => ({ kind: "delete-disk", disk: volume, ...place }));
   return {
-    effects: [...volumes.effects, ...orphans.effects, ...locked.effects, ...lostDisks, ...folders.map(toFolderLoss)],
+    effects: [
+      ...volumes.effects,
+      ...orphans.effects,
+      ...locked.effects,
+      ...lostDisks,
+      ...folders.map(toFolderLoss),
+    ],
     notes: [...volumes.notes, ...orphans.notes, ...locked.notes],
     volumes: volumes.volumes,
     folders,

@@ -4,7 +4,12 @@ import { ignoreFailure } from "../../support/errors/failure.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { type Effect, findRestore, hasEffect, selectAffected } from "../infrastructure/effects.ts";
 import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
-import { findEtcdWithoutClaims, findSave, listAwaitedClaims, readLastWipe } from "../backup/recovery/saved-claims.ts";
+import {
+  findEtcdWithoutClaims,
+  findSave,
+  listAwaitedClaims,
+  readLastWipe,
+} from "../backup/recovery/saved-claims.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import type { OpenCopies } from "../backup/volumes/claims/copies.ts";
@@ -106,7 +111,12 @@ async function listSavedCandidates(
     .filter(({ place }) => place !== "data-disk")
     .map((saved): Candidate => {
       const save = findSave(saves, nameSaved(saved), copies);
-      return { claim: nameSaved(saved), saved, isLost: saved.place === undefined, recovery: save && { saved, save } };
+      return {
+        claim: nameSaved(saved),
+        saved,
+        isLost: saved.place === undefined,
+        recovery: save && { saved, save },
+      };
     });
   const others = lost.filter(
     ({ claim }) => copies === undefined && awaited.every((one) => one.claim !== claim),
@@ -165,7 +175,8 @@ function describeFate(
   now: Date,
 ) {
   const restore = findRestore(effects, claim);
-  if (restore?.isSaved === true) return `The data of CLAIMS returns with every write, as saved at ${restore.taken}.`;
+  if (restore?.isSaved === true)
+    return `The data of CLAIMS returns with every write, as saved at ${restore.taken}.`;
   if (isSaving === true && restore === undefined) return undefined;
   if (restore !== undefined) {
     const age = formatAge(restore.taken, now);

@@ -34,7 +34,8 @@ export async function planSaves(
   const found =
     doomed === undefined
       ? NOTHING_TO_SAVE
-      : ((run && (await examineRunning(context, run, doomed))) ?? (await examineSilent(context, run, doomed)));
+      : ((run && (await examineRunning(context, run, doomed))) ??
+        (await examineSilent(context, run, doomed)));
   const obstacle = run && found.readable.length > 0 ? await checkLocation(context, run) : undefined;
   const readable = obstacle === undefined ? found.readable : [];
   const unsaved = [
@@ -90,6 +91,8 @@ async function checkLocation(given: CastleContext, { store }: CastleRun): Promis
       reason: `the backup location cannot be read: ${listing.unreachable}`,
       hint: "check the location with castle backup list",
     };
-  const [foreign] = await collectProblems(() => resolveRecipients(context, store, openBackupStorage(context)));
+  const [foreign] = await collectProblems(() =>
+    resolveRecipients(context, store, openBackupStorage(context)),
+  );
   return foreign && toObstacle(foreign);
 }

@@ -34,15 +34,14 @@ export async function reviewPlan(
 ): Promise<ChangeReview> {
   const existing = run && plan.before ? runForCastle(run, { castle: plan.before }) : run;
   const losing = findLosses(context, existing, plan);
-  const [guarded, losses, data, unlistable, values, lacks = { notes: [], effects: [] }] =
-    await Promise.all([
-      existing === undefined ? (plan.refusals ?? []) : findRefusals(existing, plan),
-      losing,
-      losing.then((found) => reviewData(context, existing, plan, found)),
-      collectProblems(() => existing && assertBackupsListable(context, existing, plan.effects)),
-      reviewValues(context, existing, plan.isEmpty === true ? [] : plan.effects),
-      existing && findDifferences(existing, plan),
-    ]);
+  const [guarded, losses, data, unlistable, values, lacks = { notes: [], effects: [] }] = await Promise.all([
+    existing === undefined ? (plan.refusals ?? []) : findRefusals(existing, plan),
+    losing,
+    losing.then((found) => reviewData(context, existing, plan, found)),
+    collectProblems(() => existing && assertBackupsListable(context, existing, plan.effects)),
+    reviewValues(context, existing, plan.isEmpty === true ? [] : plan.effects),
+    existing && findDifferences(existing, plan),
+  ]);
   const differences = [...lacks.notes, ...(data.differences ?? [])];
   const lost = describeEffects(data.losses.filter(({ kind }) => kind !== "orphan-volume")).join(", and ");
   const refusals = [
@@ -54,13 +53,9 @@ export async function reviewPlan(
   ];
   return {
     ...values,
-    effects: [
-      ...plan.effects,
-      ...data.losses,
-      ...data.effects,
-      ...values.effects,
-      ...lacks.effects,
-    ].filter((effect, index, all) => all.findIndex((other) => isDeepStrictEqual(effect, other)) === index),
+    effects: [...plan.effects, ...data.losses, ...data.effects, ...values.effects, ...lacks.effects].filter(
+      (effect, index, all) => all.findIndex((other) => isDeepStrictEqual(effect, other)) === index,
+    ),
     refusals: [...new Map(refusals.map((refusal) => [refusal.message, refusal])).values()],
     notes: [...(plan.notes ?? []), ...losses.notes, ...data.notes, ...values.notes, ...lacks.notes],
     alternatives: data.alternatives ?? [],

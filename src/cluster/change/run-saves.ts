@@ -56,7 +56,8 @@ export function createSaves(
   };
 
   /** A restore takes over the holds of the claims that it writes, so those that are left belong to untouched volumes. */
-  const releaseReplaced = () => stopped.release(stopped.claims.filter((claim) => isReplacing(effects, claim)));
+  const releaseReplaced = () =>
+    stopped.release(stopped.claims.filter((claim) => isReplacing(effects, claim)));
 
   const releaseAfter = async (error: unknown): Promise<never> => {
     await (isFailure(error) && NODE_STAYS.includes(error.code) ? stopped.release() : releaseReplaced());

@@ -45,7 +45,8 @@ export async function saveVolumes(
     );
     return saved;
   } catch (error) {
-    const isExplained = !isFailure(error) || ["volume/not-saved", "lifecycle/drain-blocked"].includes(error.code);
+    const isExplained =
+      !isFailure(error) || ["volume/not-saved", "lifecycle/drain-blocked"].includes(error.code);
     if (isExplained || context.acceptsDataLoss !== true) await save.stopped.release(save.claims);
     if (isExplained) throw error;
     giveUp(save.claims, error);
@@ -79,7 +80,11 @@ async function takeSave(
   const { include = [], ...rest } = castle.backup.volumes;
   const backup = { ...castle.backup, volumes: { ...rest, include: [...include, ...claims] } };
   const selecting = { ...run, report, castle: { ...castle, backup } };
-  const { storage, name, taken, volumes } = await takeBackup(await addStoredAccess(context, store), { save }, selecting);
+  const { storage, name, taken, volumes } = await takeBackup(
+    await addStoredAccess(context, store),
+    { save },
+    selecting,
+  );
   const state = { backup: `${storage.description}/${name}`, taken: taken.toISOString() };
   const saved = (volumes?.held ?? []).map(({ claim, snapshot }) => ({ ...state, claim, snapshot }));
   await stopped.record(api, saved, { isLost: !isReplaced });

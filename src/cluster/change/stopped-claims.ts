@@ -136,7 +136,9 @@ export class StoppedClaims {
 }
 
 function usesClaim({ metadata, spec }: Pod, { claim }: SavedClaim): boolean {
-  return metadata.namespace === claim.metadata.namespace && listClaimNames(spec).includes(claim.metadata.name);
+  return (
+    metadata.namespace === claim.metadata.namespace && listClaimNames(spec).includes(claim.metadata.name)
+  );
 }
 
 async function listUsers({ api, signal }: VolumeAccess, definitions: readonly SavedClaim[]): Promise<Pod[]> {

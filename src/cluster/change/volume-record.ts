@@ -43,7 +43,8 @@ export async function recordVolumes(run: RecordRun, stopping?: VolumeSelection):
   const found = await queryRunningCluster(run, async (api, signal) => {
     const volumes = await locateVolumes(api, abortAfter(signal, RECORD_TIMEOUT_MS));
     // The record has no place for a hostPath folder.
-    const isComplete = stopping && (await listHostFolders(api, stopping, signal)).every((one) => one.isExcluded);
+    const isComplete =
+      stopping && (await listHostFolders(api, stopping, signal)).every((one) => one.isExcluded);
     return { volumes, ...(isComplete && { state: "stopped" as const }) };
   }).catch(ignoreFailure);
   if (found !== undefined) await writeRecord(run, { at: run.now().toISOString(), ...found });

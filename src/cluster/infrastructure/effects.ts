@@ -290,7 +290,9 @@ export interface ShownPlan {
 
 export function formatUndo({ saved = [] }: ShownPlan): readonly string[] {
   const commands = saved.flatMap(({ undo }) => (undo === undefined ? [] : `  ${undo}`));
-  return commands.length === 0 ? [] : ["The former data is kept in a pinned backup. To get it back:", ...commands];
+  return commands.length === 0
+    ? []
+    : ["The former data is kept in a pinned backup. To get it back:", ...commands];
 }
 
 export function formatShownPlan({ effects, refusals, notes }: ShownPlan): readonly string[] {

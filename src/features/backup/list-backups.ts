@@ -28,7 +28,11 @@ export async function listBackups(context: HostContext, file: string, from: stri
       missingCopies: copies.filter((copy) => copy.backup === backup.name && copy.isMissing),
     }),
   );
-  const { name, volumes, missingCopies = [] } = backups.find(({ origin }) => origin?.save === undefined) ?? {};
+  const {
+    name,
+    volumes,
+    missingCopies = [],
+  } = backups.find(({ origin }) => origin?.save === undefined) ?? {};
   const newest = {
     claims: listClaims(volumes).filter(({ claim }) =>
       missingCopies.every((copy) => copy.claim !== claim && !copy.covers?.includes(claim)),

@@ -1,12 +1,7 @@
 import type { SavedClaim } from "../../cluster/backup/files/contents.ts";
 import { pauseRemediation } from "../../clients/flux/remediation.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
-import {
-  listClaimNames,
-  type Pod,
-  Pods,
-  UNFINISHED,
-} from "../../clients/kubernetes/model/pod.ts";
+import { listClaimNames, type Pod, Pods, UNFINISHED } from "../../clients/kubernetes/model/pod.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
 import { moveRecovery } from "../../cluster/backup/recovery/move-volume.ts";
 import type { RecoveryRun } from "../../cluster/backup/recovery/recovery-run.ts";
@@ -50,7 +45,11 @@ export async function holdRestoredClaims(
     const name = nameSaved(saved);
     const bare =
       earlier.find((one) => nameSaved(one.saved) === name)?.pods ??
-      (await readBarePods(api, paused.filter((pod) => usesHiddenClaim(pod, saved)), signal));
+      (await readBarePods(
+        api,
+        paused.filter((pod) => usesHiddenClaim(pod, saved)),
+        signal,
+      ));
     const recovery = {
       ...toRecovery(saved, effects),
       // A claim that this backup lacks gets the data of an earlier one.

@@ -150,7 +150,11 @@ function planFolder(
   const command = `castle volumes restore ${held.claim} --from ${backup}`;
   const write: Method["write"] = async (access, run) => {
     const repository = await openVolumeRepository(run, held.repository.storage, held.repository.key);
-    await restoreOneVolume({ ...run, ...access, repository, command, disks: overview.disks }, restore, run.save);
+    await restoreOneVolume(
+      { ...run, ...access, repository, command, disks: overview.disks },
+      restore,
+      run.save,
+    );
     run.recovery?.results.push(restore);
     return node;
   };
@@ -159,7 +163,16 @@ function planFolder(
     { kind: replaced ? "overwrite-volume" : "write-volume", claim: held.claim },
     toRestoreEffect(held.claim, held, backup, { ifEmpty: false }),
   ];
-  return { claim: held.claim, claims: [claim], effects, node, place: node, replaced, write, savesLater: true };
+  return {
+    claim: held.claim,
+    claims: [claim],
+    effects,
+    node,
+    place: node,
+    replaced,
+    write,
+    savesLater: true,
+  };
 }
 
 async function planThroughClaim(access: VolumeAccess, request: ClaimRequest): Promise<Method> {

@@ -36,7 +36,10 @@ export async function listCopies(
         (one) => origin !== undefined && isSameOrigin(one.origin, origin) && one.taken.toISOString() > taken,
       ),
   );
-  return mergeCopies(backups.filter((one) => !isReplaced(one)), [...renamed, ...kept]).map((copy) => ({
+  return mergeCopies(
+    backups.filter((one) => !isReplaced(one)),
+    [...renamed, ...kept],
+  ).map((copy) => ({
     ...copy,
     ...(!stored.has(copy.snapshot) && { isMissing: true }),
     ...(renamed.some(({ snapshot }) => snapshot === copy.snapshot) && { isRenamed: true }),

@@ -61,7 +61,9 @@ export async function readNewestBackups(place: BackupPlace, search: BackupSearch
     index < detailed || backup === proved ? catalog.addProof(await catalog.addVolumes(backup)) : backup,
   );
   const others = newest.filter(({ name }) => forClaims && selected.every((one) => one.name !== name));
-  const own = others.filter((one) => one.origin && !isReplaced(one) && measureDistance(one.origin, reader) === 0);
+  const own = others.filter(
+    (one) => one.origin && !isReplaced(one) && measureDistance(one.origin, reader) === 0,
+  );
   const isComplete = newest.length === catalog.backups.length && backups.length <= detailed;
   const unreadBefore = isComplete ? undefined : (backups.slice(0, detailed).at(-1)?.taken ?? now);
   return { backups, skipped: await mapLimit(own, PARALLEL_READS, catalog.addVolumes), unreadBefore };

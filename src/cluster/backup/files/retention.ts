@@ -140,7 +140,10 @@ export function planRetention(
       !isMisdatedCopy(copy, judged, now) &&
       unjudged.every(({ name }) => name !== copy.backup),
   );
-  const { last, fuller } = selectKept(own, judged.filter((one) => !isReplaced(one)));
+  const { last, fuller } = selectKept(
+    own,
+    judged.filter((one) => !isReplaced(one)),
+  );
   const kept = own.flatMap((copy) => fuller.get(copy.snapshot) ?? (last.has(copy) ? copy : []));
   const due = findExpired(judged, retention, now).map(({ name }) => name);
   const keptWhole = due.filter((name) => kept.some((copy) => copy.backup === name && !copy.separable));

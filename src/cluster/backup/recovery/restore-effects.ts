@@ -28,7 +28,8 @@ export function listOverwrites(recoveries: readonly Recovery[]): readonly Effect
   const overwritten = recoveries.filter(({ overwrites }) => overwrites === true);
   return recoveries.flatMap((one): readonly Effect[] => {
     const effect = { kind: "overwrite-volume", claim: nameSaved(one.saved) } as const;
-    if (overwritten.includes(one)) return [{ ...effect, ...(one.replaces !== undefined && { isRetained: true }) }];
+    if (overwritten.includes(one))
+      return [{ ...effect, ...(one.replaces !== undefined && { isRetained: true }) }];
     return overwritten.flatMap(({ saved }) => {
       const folder = findNesting(one.saved, saved);
       return folder === undefined ? [] : { ...effect, folder: folder || "." };

@@ -87,7 +87,9 @@ async function openClaim(
   const folder = volume && findFolder(volume);
   const earlier = findEarlier(run, name)?.node;
   const node =
-    folder === undefined ? (definition.node ?? earlier) : await locateFolder(run, folder, definition, earlier);
+    folder === undefined
+      ? (definition.node ?? earlier)
+      : await locateFolder(run, folder, definition, earlier);
   if (folder !== undefined && node === undefined) return undefined;
   // In a writable volume, `inspectContent` first completes what an interrupted restore has begun.
   const mount = (on: string | undefined) =>
@@ -125,7 +127,13 @@ async function locateFolder(
   let empty: string | undefined;
   for (const node of candidates) {
     const via = { pod: await pods.provideMover(node) };
-    const found = await runInMover(api, { node, via, script: DESCRIBE_FOLDER, args: [HOST + folder], signal });
+    const found = await runInMover(api, {
+      node,
+      via,
+      script: DESCRIBE_FOLDER,
+      args: [HOST + folder],
+      signal,
+    });
     const [isFolder, hasEntries] = found.split("\n");
     if (hasEntries) return node;
     if (isFolder) empty ??= node;

@@ -99,7 +99,11 @@ async function surveyCluster(
   for (const { claim, request } of claims) if (explainTemporary(request, selection)) names.delete(claim);
   const included = claims
     .filter(({ choice }) => choice === "included")
-    .map((one) => ({ claim: one.claim, node: "", ...(!isOnDataDisk(one) && { storageClass: one.storageClass }) }));
+    .map((one) => ({
+      claim: one.claim,
+      node: "",
+      ...(!isOnDataDisk(one) && { storageClass: one.storageClass }),
+    }));
   if (names.size === 0) return { responds: true, foreign, plan, included };
   const definitions = (await readDefinitions(api, signal))
     .filter((one) => names.has(nameSaved(one)))
@@ -110,7 +114,14 @@ async function surveyCluster(
     .filter(isReady)
     .toSorted((one, other) => rank(one) - rank(other));
   const saved = { cluster: await readClusterUid(api, signal), definitions };
-  return { responds: true, foreign, plan, included, saved, nodes: ready.map(({ metadata }) => metadata.name) };
+  return {
+    responds: true,
+    foreign,
+    plan,
+    included,
+    saved,
+    nodes: ready.map(({ metadata }) => metadata.name),
+  };
 }
 
 function describeForeign({
