@@ -32,6 +32,7 @@ import { type Copies, listClaimsOf, type OpenCopies } from "../backup/volumes/cl
 import type { Copy } from "../backup/volumes/claims/volume-content.ts";
 import { addArchives } from "../backup/volumes/claims/wal-archive.ts";
 import { formatClaim } from "../../manifests/platform/storage/layout.ts";
+import { locateDataFolder } from "../context/backup-folder.ts";
 import { openRestoreSource } from "../backup/volumes/restore-source.ts";
 import { findKeySource, openClaimSource } from "./claim-source.ts";
 
@@ -93,6 +94,10 @@ export async function listOwnCopies(
   const selectable = new Set(
     (clusters.length === 0 ? [undefined] : clusters).flatMap((id) => selectBackups(context, described, id)),
   );
+  // In the default location, a backup with another ID is from an unrelated cluster that has the same name.
+  const isShared = clusters.length > 0 && storage.description === locateDataFolder(context);
+  for (const one of isShared ? described : [])
+    if (one.origin !== undefined && !clusters.includes(one.origin.cluster)) selectable.delete(one);
   const backups = described.filter((one) => selectable.has(one) || (named !== undefined && isOwn(one)));
   const skipped = described.filter((one) => isOwn(one) && !backups.includes(one));
   // A misdated backup may have a claim's only copy.
