@@ -97,8 +97,6 @@ export function createCommand<Flags extends object, Args extends readonly unknow
         this.process.stderr.write(this.addFileFlag(["Refused plan:", ...lines, ""].join("\n")));
       }
       printError(this, output, error, plan);
-      if (output === "text" && plan !== undefined)
-        for (const line of formatUndo(plan)) this.process.stderr.write(this.addFileFlag(`${line}\n`));
     } finally {
       requests.stop();
     }
@@ -165,7 +163,8 @@ export function printError(
   emitDocument(context, output, "Error", { code, message, hint, details });
   if (output === "text") {
     const isDebugging = context.env["CASTLE_DEBUG"] !== undefined;
-    context.process.stderr.write(context.addFileFlag(formatError(error, isDebugging)));
+    const undo = plan === undefined ? [] : formatUndo(plan).map((line) => `${line}\n`);
+    context.process.stderr.write(context.addFileFlag([formatError(error, isDebugging), ...undo].join("")));
   }
   context.process.exitCode = exitCode;
 }

@@ -1,6 +1,7 @@
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { Nodes } from "../../clients/kubernetes/model/core.ts";
-import { isReady } from "../../clients/kubernetes/model/meta.ts";
+import { Pods } from "../../clients/kubernetes/model/pod.ts";
+import { formatId, isReady } from "../../clients/kubernetes/model/meta.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
 import { formatClaim, STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
 import type { VolumeSelection } from "../../spec/castle.ts";
@@ -17,10 +18,10 @@ import {
 import type { CastleContext } from "../context/context.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
-import type { SavedVolume } from "../infrastructure/effects.ts";
+import { hasEffect, type SavedVolume } from "../infrastructure/effects.ts";
 import { listAllVolumes } from "../volumes/foreign.ts";
 import type { HostFolder } from "../volumes/host-folders.ts";
-import { type LocatedVolume, locateVolumes } from "../volumes/locations.ts";
+import { isLonghorn, type LocatedVolume, locateVolumes } from "../volumes/locations.ts";
 import { type DoomedData, explainSilence, listHolders, type SaveFindings } from "./doomed-data.ts";
 import type { Obstacle, Unsaved } from "./not-saved.ts";
 import { readSystemDisks, type SystemDiskState } from "./system-disks.ts";
@@ -72,6 +73,7 @@ function readCluster(api: KubernetesApi, names: readonly string[], signal: Abort
     holds: listRecoveries(api, signal),
     located: locateVolumes(api, signal),
     objects: listAllVolumes(api, signal),
+    instances: list(api, Pods, { labelSelector: "cnpg.io/podRole=instance", signal }),
     ready: list(api, Nodes, { signal }).then((nodes) =>
       nodes.filter(isReady).map(({ metadata }) => metadata.name),
     ),
@@ -106,10 +108,26 @@ function judge(survey: Survey, volume: LocatedVolume): Verdict {
   const obstacle = place === "external" ? undefined : findUnready(survey, volume, holders);
   // Its data was gone or given up when it got the hold, and its pods have waited since.
   if (obstacle !== undefined && recovery?.isLost === true && recovery.overwrites !== true) return "unneeded";
-  if (bound?.choice !== "unprotected") return obstacle ?? "readable";
+  if (bound?.choice !== "unprotected") return obstacle ?? findBlockedDrain(survey, bound) ?? "readable";
   return {
     reason: bound.reason ?? "castle cannot back it up",
     hint: `copy the data yourself, and add ${claim} to backup.volumes.exclude`,
+  };
+}
+
+/** The save would stop the pods for a drain that cannot succeed. */
+function findBlockedDrain({ doomed }: Survey, bound: SurveyedClaim | undefined): Obstacle | undefined {
+  const isLost = doomed.lost.some(({ volume }) => volume === bound?.name);
+  if (
+    bound === undefined ||
+    !isLost ||
+    !isLonghorn(bound.object.spec) ||
+    !hasEffect(doomed.plan.effects, "drain")
+  )
+    return undefined;
+  return {
+    reason: "the node has its last healthy Longhorn replica, so Longhorn does not let it go",
+    hint: `give ${bound.claim} a replica on another node`,
   };
 }
 
@@ -127,21 +145,19 @@ function judgeReleased({ objects }: Survey, { claim, volume }: LocatedVolume): V
   };
 }
 
-/** Like a replica of a volume, another instance of a CloudNativePG database has the same data. */
+/** Like a replica of a volume, another ready instance of a CloudNativePG database has the same data. */
 function hasOtherInstance(
-  { claims, doomed, located, ready }: Survey,
+  { claims, doomed, instances }: Survey,
   { database, request }: SurveyedClaim,
 ): boolean {
   if (database === undefined || doomed.overwritten.length > 0) return false;
   return claims.some(({ database: other, name, request: { metadata } }) => {
-    const { copies = [] } = located.find(({ volume }) => volume === name) ?? {};
     return (
       other === database &&
       metadata.labels[CLAIM_ROLE] === "PG_DATA" &&
       metadata.labels[INSTANCE] !== request.metadata.labels[INSTANCE] &&
-      metadata.annotations["cnpg.io/pvcStatus"] === "ready" &&
       doomed.lost.every(({ volume }) => volume !== name) &&
-      copies.flat().some((node) => ready.includes(node))
+      instances.some((pod) => formatId(pod) === formatClaim(metadata) && isReady(pod))
     );
   });
 }

@@ -29,7 +29,10 @@ export function createSaves(
     const save = saved.find((one) => one.claim === claim);
     const planned = findRestore(effects, claim);
     // A volume without data gets what any lost one does.
-    if (save === undefined) return void (planned ?? effects.push({ kind: "check-volume", claim }));
+    if (save === undefined) {
+      if (planned === undefined) effects.push({ kind: "check-volume", claim });
+      return;
+    }
     if (planned !== undefined) effects.splice(effects.indexOf(planned), 1);
     const deferred = hasEffect(effects, "reconcile", "repair-members") ? {} : { deferred: true as const };
     effects.push({ kind: "restore-volume", ...save, ...deferred, ifEmpty: true, isSaved: true });
@@ -42,7 +45,7 @@ export function createSaves(
 
   /** @returns the effects that it has added */
   const save = async (review: ChangeReview): Promise<readonly Effect[]> => {
-    const before = [...effects];
+    const before = new Set(effects);
     const all = review.effects.flatMap((one) => (one.kind === "save-volume" ? one.claim : []));
     saved.push(...(review.saved ?? []));
     for (const isReplaced of [true, false]) {
@@ -52,7 +55,7 @@ export function createSaves(
       if (!isReplaced) claims.forEach(addReturn);
     }
     if (saved.length > 0) onSaved(saved.map(addUndo));
-    return effects.filter((effect) => !before.includes(effect));
+    return effects.filter((effect) => !before.has(effect));
   };
 
   /** A restore takes over the holds of the claims that it writes, so those that are left belong to untouched volumes. */

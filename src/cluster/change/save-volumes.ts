@@ -77,7 +77,7 @@ async function takeSave(
     stopPods: () => stopped.stop({ api, report, signal }, definitions),
     onFailure: (claim, error) => giveUp([claim], error),
   };
-  const { include = [], ...rest } = castle.backup.volumes;
+  const { include, ...rest } = castle.backup.volumes;
   const backup = { ...castle.backup, volumes: { ...rest, include: [...include, ...claims] } };
   const selecting = { ...run, report, castle: { ...castle, backup } };
   const { storage, name, taken, volumes } = await takeBackup(

@@ -79,10 +79,13 @@ export class StoppedClaims {
   async #evict(api: KubernetesApi, pods: readonly Pod[]): Promise<void> {
     const run = this.#run;
     const hosts = run.castle.nodes.filter(({ name }) => pods.some(({ spec }) => spec.nodeName === name));
-    for (const { name } of selectAffected(hosts, this.#effects, "drain"))
-      await drainNode(run, api, name, { isLeaving: true, only: pods.map(formatId) }).finally(() =>
-        uncordonNode(api, name, AbortSignal.timeout(CLEANUP_TIMEOUT_MS)).catch(ignoreFailure),
-      );
+    for (const { name } of selectAffected(hosts, this.#effects, "drain")) {
+      try {
+        await drainNode(run, api, name, { isLeaving: true, only: pods.map(formatId) });
+      } finally {
+        await uncordonNode(api, name, AbortSignal.timeout(CLEANUP_TIMEOUT_MS)).catch(ignoreFailure);
+      }
+    }
   }
 
   /** @param isLost the volumes are about to be lost, and then get these snapshots */
@@ -123,9 +126,9 @@ export class StoppedClaims {
   }
 
   async #listUntouched(api: KubernetesApi, signal: AbortSignal): Promise<readonly RecoveryHold[]> {
-    const nodes = (await list(api, Nodes, { signal })).map(({ metadata }) => metadata.name);
+    const nodes = new Set((await list(api, Nodes, { signal })).map(({ metadata }) => metadata.name));
     const removed = selectAffected(this.#run.castle.nodes, this.#effects, "drain").flatMap(({ name }) =>
-      nodes.includes(name) ? [] : name,
+      nodes.has(name) ? [] : name,
     );
     return (await listRecoveries(api, signal)).filter(({ claim, recovery }) => {
       const node = this.#own.get(formatClaim(claim));

@@ -121,7 +121,7 @@ export function isUnpinned(spec: VolumeObject["spec"]): boolean {
   return "hostPath" in spec && spec.nodeAffinity === undefined;
 }
 
-function isLonghorn({ csi }: VolumeObject["spec"]): boolean {
+export function isLonghorn({ csi }: VolumeObject["spec"]): boolean {
   return csi?.driver === LONGHORN_DRIVER;
 }
 

@@ -83,8 +83,10 @@ export async function fill(session: FillSession, member: Member, copy: Copy): Pr
 async function chooseTimeline(
   { api, signal }: RecoverySession,
   { recovery }: Member,
-  { repository }: Copy,
+  { repository, snapshot }: Copy,
 ): Promise<number | undefined> {
+  // Nothing was archived after a save, and a recovery would empty the unlogged tables.
+  if (snapshot === recovery.save?.snapshot && recovery.overwrites !== true) return undefined;
   const { metadata } = recovery.saved.claim;
   const database = findDatabase(metadata);
   if (database === undefined || metadata.labels[CLAIM_ROLE] !== "PG_DATA") return undefined;

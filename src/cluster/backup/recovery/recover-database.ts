@@ -167,9 +167,10 @@ async function restoreFiles(
   );
   const wasPrimary = ({ data }: Instance) =>
     Number(data !== undefined && readLabel(data, INSTANCE_ROLE) === "primary");
-  for (const instance of instances.toSorted((one, other) => wasPrimary(other) - wasPrimary(one)))
-    if (instance.data !== undefined && (await inspectContent(session, instance.data.mounted)).isRecovering)
-      return instance;
+  for (const instance of instances.toSorted((one, other) => wasPrimary(other) - wasPrimary(one))) {
+    const content = instance.data && (await inspectContent(session, instance.data.mounted));
+    if (content?.isDatabase === true && !content.isStandby) return instance;
+  }
   return undefined;
 }
 

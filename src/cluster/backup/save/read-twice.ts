@@ -1,11 +1,12 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
+import { isFailure } from "../../../support/errors/failure.ts";
 import { formatBytes } from "../../../support/format.ts";
 import { runStep } from "../../../support/journal/step.ts";
 import { mapLimit } from "../../../support/map-limit.ts";
 import type { HeldVolume } from "../files/contents.ts";
 import { type ClaimRun, openClaimRun, PARALLEL_COPIES } from "../volumes/claims/snapshot-claims.ts";
 import type { TemporaryPods } from "../volumes/claims/temporary-pods.ts";
+import { assertSnapshotsExist } from "../volumes/repository.ts";
 import { runRestic } from "../volumes/restic.ts";
 import type { SnapshotRun } from "../volumes/snapshot-volumes.ts";
 import { assertRoom } from "./room.ts";
@@ -30,18 +31,16 @@ export async function readTwice(
     ...opened,
     onProgress: (message) => report({ type: "progress", id, message }),
   });
-  const { sources, isSound } = await runStep(
-    report,
-    { id: FIRST, title: "Volumes copied while their pods run" },
-    () => readRunning(inStep(FIRST), request),
+  const { sources } = await runStep(report, { id: FIRST, title: "Volumes copied while their pods run" }, () =>
+    readRunning(inStep(FIRST), request),
   );
   await request.stopPods();
   if (sources.length === 0) return [];
   const { held } = await runStep(report, { id: SECOND, title: "Last changes saved" }, async () => {
     const run = inStep(SECOND);
-    const held = await forEachClaim(request, sources, async ({ read }) => {
-      const volume = await read(run);
-      await (isSound ? checkIndexed(run, volume) : readBack(run, volume));
+    const held = await forEachClaim(request, sources, async ({ readStopped }) => {
+      const volume = await readStopped(run);
+      await checkIndexed(run, volume);
       return { ...volume, stopped: true };
     });
     const detail = held.map(({ claim, snapshot }) => `${claim} in snapshot ${snapshot.slice(0, 8)}`);
@@ -50,7 +49,6 @@ export async function readTwice(
   return held;
 }
 
-/** `isSound`: the repository has all data that its index lists, so a later snapshot can safely refer to any of it. */
 async function readRunning(run: ClaimRun, request: SaveRequest) {
   const found = await forEachClaim(request, request.claims, (claim) => {
     run.onProgress(`mounting ${claim.claim}`);
@@ -58,14 +56,15 @@ async function readRunning(run: ClaimRun, request: SaveRequest) {
   });
   await assertRoom(run, found);
   const copied = await forEachClaim(request, found, async (source) => {
-    const volume = await source.read(run);
+    const volume = await source.readRunning(run);
     await readBack(run, volume);
     return { source, volume };
   });
-  const check = copied[0] && inspect(run, copied[0].volume, ["check", "--quiet"]).catch(ignoreFailure);
+  // The second snapshots can then refer to anything that the index lists.
+  if (copied[0] !== undefined) await inspect(run, copied[0].volume, ["check", "--quiet"]);
   const sources: readonly Source[] = copied.map(({ source }) => source);
   const bytes = copied.reduce((sum, { volume }) => sum + volume.bytes, 0);
-  return { sources, isSound: (await check) !== undefined, detail: formatBytes(bytes) };
+  return { sources, detail: formatBytes(bytes) };
 }
 
 /** Leaves out the claims for which the work fails or returns undefined. All work has ended before an error is thrown. */
@@ -89,15 +88,12 @@ async function forEachClaim<Item extends { readonly claim: string }, Result>(
 /** Also reads the parts that earlier backups have stored, which may have been damaged since. */
 async function readBack(run: ClaimRun, volume: HeldVolume): Promise<void> {
   run.onProgress(`checking ${volume.claim}`);
-  await inspect(run, volume, ["dump", volume.snapshot, "/"]).catch((cause: unknown) => {
-    if (!isFailure(cause) || cause.code !== "backup/damaged") throw cause;
-    const hint = 'see "Repair a damaged repository" in docs/tasks/verify-backup.md';
-    throw new CastleError(cause.code, { message: cause.message, hint, cause });
-  });
+  await inspect(run, volume, ["dump", volume.snapshot, "/"]);
 }
 
 /** Reads the snapshot's folders, and looks up each of its files' parts in the index. */
 async function checkIndexed(run: ClaimRun, volume: HeldVolume): Promise<void> {
+  await assertSnapshotsExist(run.repository, [volume.snapshot]);
   await inspect(run, volume, ["stats", "--mode=raw-data", volume.snapshot]);
 }
 
@@ -105,8 +101,12 @@ async function inspect(
   { api, pods, repository, signal }: ClaimRun,
   { node }: HeldVolume,
   args: readonly string[],
-): Promise<readonly unknown[]> {
+): Promise<void> {
   const via = { pod: await pods.provideMover(node) };
   const command = { repository, node, via, args: [...args, "--no-lock"], discardsOutput: true, signal };
-  return runRestic(api, command);
+  await runRestic(api, command).catch((cause: unknown) => {
+    if (!isFailure(cause) || cause.code !== "backup/damaged") throw cause;
+    const hint = 'see "Repair a damaged repository" in docs/tasks/verify-backup.md';
+    throw new CastleError(cause.code, { message: cause.message, hint, cause });
+  });
 }

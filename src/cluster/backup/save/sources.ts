@@ -4,16 +4,18 @@ import { find, list } from "../../../clients/kubernetes/model/read.ts";
 import { PersistentVolumeClaims } from "../../../clients/kubernetes/model/storage.ts";
 import { volumePath } from "../../../manifests/platform/storage/layout.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
+import { isFailure } from "../../../support/errors/failure.ts";
 import { findFolder, volumeShape } from "../../volumes/foreign.ts";
 import { readInventory } from "../../volumes/inventory.ts";
 import { runInMover } from "../../volumes/mover.ts";
 import { listPersistentVolumes, selectByClaim } from "../../volumes/persistent-volumes.ts";
 import type { HeldVolume, SavedClaim } from "../files/contents.ts";
 import { findRestoredSnapshot } from "../volumes/claims/checked-mark.ts";
-import { mountClaim, runOnVolume } from "../volumes/claims/mounts.ts";
+import { type Mounted, mountClaim, runOnVolume } from "../volumes/claims/mounts.ts";
 import {
   type ClaimRun,
   findEarlier,
+  lacksFolder,
   MOUNT_TIMEOUT_MS,
   snapshotFiles,
 } from "../volumes/claims/snapshot-claims.ts";
@@ -21,14 +23,17 @@ import { HOST } from "../volumes/claims/temporary-pods.ts";
 import { inspectContent } from "../volumes/claims/volume-content.ts";
 import { parseHeldClaim } from "../volumes/restore-plan.ts";
 import { takeSnapshot } from "../volumes/snapshot-volumes.ts";
+import { exposeChanges, flushWrites } from "./changed-files.ts";
 import type { ClaimToSave } from "./save-request.ts";
 
-/** A volume that can be read several times, also after its pods have stopped. */
+/** A volume that can be read before and after its pods have stopped. */
 export interface Source {
   readonly claim: string;
+  readonly node: string;
   /** The space that it takes on its disk. */
   readonly bytes: number;
-  readonly read: (run: ClaimRun) => Promise<HeldVolume>;
+  readonly readRunning: (run: ClaimRun) => Promise<HeldVolume>;
+  readonly readStopped: (run: ClaimRun) => Promise<HeldVolume>;
 }
 
 /**
@@ -60,12 +65,21 @@ async function openDiskFolder(run: ClaimRun, name: string): Promise<Source | und
     if (message !== undefined) throw new CastleError("volume/unreachable", { message });
     return undefined;
   }
-  const read: Source["read"] = async (reading) => ({
-    ...(await takeSnapshot(reading, folder, [volumePath(claim)])),
+  const onDisk = (script: string, args: readonly string[]) =>
+    runInMover(api, { node: folder.node, script, args, env: { FOLDER: volumePath(claim) }, signal });
+  const read = async (reading: ClaimRun, flags: readonly string[]) => ({
+    ...(await takeSnapshot(reading, folder, [...flags, volumePath(claim)])),
     disk,
     diskBytes: folder.bytes,
   });
-  return { claim: name, bytes: folder.bytes ?? 0, read };
+  const started = await flushWrites(onDisk);
+  return {
+    claim: name,
+    node: folder.node,
+    bytes: folder.bytes ?? 0,
+    readRunning: (reading) => read(reading, []),
+    readStopped: async (reading) => read(reading, await exposeChanges(onDisk, started)),
+  };
 }
 
 interface ClaimOptions extends Omit<ClaimToSave, "definition"> {
@@ -84,7 +98,8 @@ async function openClaim(
   const claim = parseHeldClaim({ claim: name });
   if (definition.claim.spec.volumeName === undefined) return undefined;
   const volume = volumeShape.safeParse(definition.volume).data;
-  const folder = volume && findFolder(volume);
+  // The kubelet resolves the path of a `local` volume, which may be a device, so only mounting that shows what it has.
+  const folder = volume && "hostPath" in volume.spec ? findFolder(volume) : undefined;
   const earlier = findEarlier(run, name)?.node;
   const node =
     folder === undefined
@@ -93,22 +108,43 @@ async function openClaim(
   if (folder !== undefined && node === undefined) return undefined;
   // In a writable volume, `inspectContent` first completes what an interrupted restore has begun.
   const mount = (on: string | undefined) =>
-    mountClaim(pods, { claim, node: on, isWritable: isWaiting, timeout: MOUNT_TIMEOUT_MS });
-  let mounted = await mount(node);
-  if ((isWaiting || needsFiles) && !(await inspectContent(run, mounted)).hasData) return undefined;
-  let isFirst = true;
-  const read: Source["read"] = async (reading) => {
-    if (!isFirst && mounted.isBorrowed) mounted = await mount(mounted.node);
-    isFirst = false;
-    const held = await snapshotFiles(reading, mounted, undefined);
+    mountClaim(pods, {
+      claim,
+      node: on,
+      isWritable: isWaiting,
+      timeout: MOUNT_TIMEOUT_MS,
+      isHopeless: lacksFolder,
+    });
+  const first = await mount(node).catch((error: unknown) => {
+    if (isFailure(error) && lacksFolder(error.message)) return undefined;
+    throw error;
+  });
+  if (first === undefined) return undefined;
+  if ((isWaiting || needsFiles) && !(await inspectContent(run, first)).hasData) return undefined;
+  const onVolume = ({ via, ...mounted }: Mounted) => {
+    const writable = { ...mounted, via: { ...via, bind: { ...via.bind, isWritable: true } } };
+    return (script: string, args: readonly string[]) => runOnVolume(run, writable, script, args);
+  };
+  const started = await flushWrites(onVolume(first));
+  const readStopped: Source["readStopped"] = async (reading) => {
+    const mounted = first.isBorrowed ? await mount(first.node) : first;
+    const held = await snapshotFiles(reading, mounted, {
+      flags: await exposeChanges(onVolume(mounted), started),
+    });
     const request = await find(api, PersistentVolumeClaims, { ...claim, signal });
     const restoredFrom = request && findRestoredSnapshot(request, held.disk);
     return { ...held, claimUid: request?.metadata.uid || undefined, restoredFrom };
   };
-  return { claim: name, bytes: 1024 * Number(await runOnVolume(run, mounted, MEASURE)), read };
+  return {
+    claim: name,
+    node: first.node,
+    bytes: 1024 * Number(await runOnVolume(run, first, MEASURE)),
+    readRunning: (reading) => snapshotFiles(reading, first),
+    readStopped,
+  };
 }
 
-const DESCRIBE_FOLDER = 'if [ -d "$1" ]; then echo folder; find "$1" -mindepth 1 -maxdepth 1 | head -n 1; fi';
+const DESCRIBE_FOLDER = 'if [ -e "$1" ]; then echo folder; find "$1" -mindepth 1 -maxdepth 1 | head -n 1; fi';
 
 /**
  * The node that has the folder; undefined if none has. Without a node affinity and without a pod, any node may have it.
@@ -120,10 +156,13 @@ async function locateFolder(
   definition: SavedClaim,
   earlier: string | undefined,
 ): Promise<string | undefined> {
-  const ready = (await list(api, Nodes, { signal })).filter(isReady).map(({ metadata }) => metadata.name);
-  const candidates = ready.includes(definition.node ?? "")
-    ? ready.filter((node) => node === definition.node)
-    : ready.toSorted((one, other) => Number(other === earlier) - Number(one === earlier));
+  const nodes = await list(api, Nodes, { signal });
+  const own = nodes.filter(({ metadata }) => metadata.name === definition.node);
+  if (!own.every(isReady))
+    throw new CastleError("volume/unreachable", { message: `Its node ${definition.node} is not Ready` });
+  const candidates = (own.length > 0 ? own : nodes.filter(isReady))
+    .map(({ metadata }) => metadata.name)
+    .toSorted((one, other) => Number(other === earlier) - Number(one === earlier));
   let empty: string | undefined;
   for (const node of candidates) {
     const via = { pod: await pods.provideMover(node) };

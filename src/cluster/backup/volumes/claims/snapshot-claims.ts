@@ -162,11 +162,18 @@ function snapshotGroup(run: ClaimRun, group: HookGroup): Promise<readonly HeldVo
     const mounts: Mounted[] = [];
     try {
       for (const claim of group.claims) mounts.push(await mountForBackup(run, group, claim));
-      return await snapshotBetweenHooks(run, group, mounts, (one, writer) => snapshotFiles(run, one, writer));
+      return await snapshotBetweenHooks(run, group, mounts, (one, writer) =>
+        snapshotFiles(run, one, { writer }),
+      );
     } finally {
       for (const { release } of mounts) await release();
     }
   });
+}
+
+/** Whether this is the kubelet's answer for a `local` volume whose path is gone. */
+export function lacksFolder(reason: string): boolean {
+  return /path ".*" does not exist/.test(reason);
 }
 
 function mountForBackup(run: ClaimRun, { hooks }: HookGroup, name: string): Promise<Mounted> {
@@ -177,7 +184,7 @@ function mountForBackup(run: ClaimRun, { hooks }: HookGroup, name: string): Prom
     node: hooks.find(({ claims }) => claims.includes(name))?.node ?? findEarlier(run, name)?.node,
     isWritable: false,
     timeout: MOUNT_TIMEOUT_MS,
-    isHopeless: (reason) => /path ".*" does not exist/.test(reason),
+    isHopeless: lacksFolder,
     onPending: async () => {
       if (await isDeleted(run, claim))
         throw new CastleError("volume/not-found", { message: `The claim ${name} was deleted` });
@@ -188,7 +195,7 @@ function mountForBackup(run: ClaimRun, { hooks }: HookGroup, name: string): Prom
 export async function snapshotFiles(
   run: ClaimRun,
   mounted: Mounted,
-  writer: string | undefined,
+  { writer, flags = [] }: Pick<HookGroup, "writer"> & { readonly flags?: readonly string[] } = {},
 ): Promise<HeldVolume> {
   const { claim, volume, mountPoint, node } = mounted;
   const before = findEarlier(run, formatClaim(claim));
@@ -203,7 +210,11 @@ export async function snapshotFiles(
       message: `Its folder is empty, and ${expected} is not mounted on ${node}`,
     });
   const user = isFileShare(volume.spec) ? await findShareUser(run, mounted, before?.source?.user) : undefined;
-  const args = [...RESERVED.map((name) => `--exclude=${volumePath(claim)}/${name}`), volumePath(claim)];
+  const args = [
+    ...flags,
+    ...RESERVED.map((name) => `--exclude=${volumePath(claim)}/${name}`),
+    volumePath(claim),
+  ];
   const read = async (reader: Mounted) => ({
     ...(await whileResponding(run, reader, (signal) =>
       takeSnapshot({ ...run, signal }, { ...reader, writer, isFirst: before === undefined }, args),
