@@ -1,7 +1,7 @@
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { Nodes } from "../../clients/kubernetes/model/core.ts";
-import { Pods } from "../../clients/kubernetes/model/pod.ts";
 import { formatId, isReady } from "../../clients/kubernetes/model/meta.ts";
+import { Pods } from "../../clients/kubernetes/model/pod.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
 import { formatClaim, STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
 import type { VolumeSelection } from "../../spec/castle.ts";
@@ -93,11 +93,10 @@ function locateOverwritten(
 }
 
 function judge(survey: Survey, volume: LocatedVolume): Verdict {
-  const { claim, place, storageClass = "" } = volume;
+  const { claim, place } = volume;
   const bound = survey.claims.find(({ name }) => name === volume.volume);
   const { recovery } = survey.holds.find((hold) => formatClaim(hold.claim) === claim) ?? {};
-  if (isExcluded({ claim, storageClass }, survey.selection)) return "unneeded";
-  if (bound !== undefined && isTemporary(survey, bound)) return "unneeded";
+  if (isDisposable(survey, volume, bound)) return "unneeded";
   const isReleased = bound === undefined && place === "nodes";
   if (recovery?.save !== undefined && !isReleased) return { claim, ...recovery.save };
   if (volume.volume === undefined) return "readable";
@@ -108,10 +107,18 @@ function judge(survey: Survey, volume: LocatedVolume): Verdict {
   const obstacle = place === "external" ? undefined : findUnready(survey, volume, holders);
   // Its data was gone or given up when it got the hold, and its pods have waited since.
   if (obstacle !== undefined && recovery?.isLost === true && recovery.overwrites !== true) return "unneeded";
+  return judgeNeeded(survey, bound, obstacle);
+}
+
+function judgeNeeded(
+  survey: Survey,
+  bound: SurveyedClaim | undefined,
+  obstacle: Obstacle | undefined,
+): Verdict {
   if (bound?.choice !== "unprotected") return obstacle ?? findBlockedDrain(survey, bound) ?? "readable";
   return {
     reason: bound.reason ?? "castle cannot back it up",
-    hint: `copy the data yourself, and add ${claim} to backup.volumes.exclude`,
+    hint: `copy the data yourself, and add ${bound.claim} to backup.volumes.exclude`,
   };
 }
 
@@ -131,8 +138,15 @@ function findBlockedDrain({ doomed }: Survey, bound: SurveyedClaim | undefined):
   };
 }
 
-function isTemporary({ selection }: Survey, { request }: SurveyedClaim): boolean {
-  return explainTemporary(request, selection) !== undefined;
+function isDisposable(
+  { selection }: Survey,
+  volume: LocatedVolume,
+  bound: SurveyedClaim | undefined,
+): boolean {
+  const isTemporary = bound !== undefined && explainTemporary(bound.request, selection) !== undefined;
+  return (
+    isTemporary || isExcluded({ claim: volume.claim, storageClass: volume.storageClass ?? "" }, selection)
+  );
 }
 
 /** The owner has kept the volume of a deleted claim, unless its provisioner is about to delete it. */

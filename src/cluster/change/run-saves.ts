@@ -9,7 +9,7 @@ import { saveVolumes } from "./save-volumes.ts";
 import { StoppedClaims } from "./stopped-claims.ts";
 
 /** With these errors, the node is still in service. */
-const NODE_STAYS = ["lifecycle/drain-blocked", "lifecycle/storage-at-risk"];
+const NODE_STAYS = new Set(["lifecycle/drain-blocked", "lifecycle/storage-at-risk"]);
 
 /**
  * Carries out the saves of a plan.
@@ -63,7 +63,7 @@ export function createSaves(
     stopped.release(stopped.claims.filter((claim) => isReplacing(effects, claim)));
 
   const releaseAfter = async (error: unknown): Promise<never> => {
-    await (isFailure(error) && NODE_STAYS.includes(error.code) ? stopped.release() : releaseReplaced());
+    await (isFailure(error) && NODE_STAYS.has(error.code) ? stopped.release() : releaseReplaced());
     throw error;
   };
 
