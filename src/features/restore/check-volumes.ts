@@ -187,7 +187,7 @@ export function formatVolumePlan(volumes: CheckedVolumes | undefined): readonly 
     ...(own.length === 0 ? [] : [`Volumes in the backup (${formatBytes(sumBytes(own))}): ${names}.`]),
     ...volumes.notes,
     volumes.overwrite
-      ? "They replace the data on the disks: everything written to them since the backup is lost."
+      ? "They replace the data on the disks."
       : "Volumes that have lost their data are restored. The others keep their data, unless you add --overwrite-volumes.",
   ];
 }
