@@ -166,6 +166,7 @@ test("help and completion show one name for each command", async () => {
     "files",
     "extract",
     "prune",
+    "move",
     "pin",
     "unpin",
   ]);

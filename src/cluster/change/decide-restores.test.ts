@@ -81,7 +81,7 @@ it("promises the newest snapshot, and allows no other write", async () => {
   expect(planned).toMatchObject({
     effects: [{ kind: "restore-volume", claim: write.claim, snapshot: write.snapshot }],
     notes: [
-      "The data of home/photos returns from the backup of 2027-01-02; what was written since then is not in it.",
+      "The data of home/photos returns from the backup of 2027-01-02 (3 days ago); what was written since then is not in it.",
     ],
   });
   assertRestorePlanned(planned, write);

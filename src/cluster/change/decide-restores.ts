@@ -132,9 +132,10 @@ export function listRestoreEffects(decisions: readonly Decision[]): readonly Eff
     ...held.map(({ claim, copy, recovery, isErased }): Effect => {
       if (copy === undefined) return { kind: "check-volume", claim };
       const isGone = isErased?.(copy.node) === true && SYSTEM_DISK.has(copy.source?.mountPoint ?? "");
-      const ifEmpty = !isGone && recovery?.overwrites !== true;
-      const restore = toRestoreEffect(claim, copy, locateBackup(copy), { ifEmpty });
-      return ifEmpty && copy.snapshot === recovery?.save?.snapshot ? { ...restore, isSaved: true } : restore;
+      const overwrites = recovery?.overwrites === true;
+      const restore = toRestoreEffect(claim, copy, locateBackup(copy), { ifEmpty: !isGone && !overwrites });
+      const isSaved = !overwrites && copy.snapshot === recovery?.save?.snapshot;
+      return isSaved ? { ...restore, isSaved } : restore;
     }),
     ...listOverwrites(recoveries),
     ...held.flatMap(({ claim, isExcluded: isGivenUp, leftVolume }): Effect[] =>
