@@ -85,11 +85,12 @@ function openChangeRun<P extends ChangePlan, T>(
   const effects = [...review.effects];
   let shown = review;
   const show = (changes: Partial<ChangeReview>) => context.showPlan?.((shown = { ...shown, ...changes }));
-  const saves = createSaves(context, locked, effects, (saved) => show({ saved }));
-  const claims = createRecovery(context, locked, effects, (added) => {
+  const agree = (added: ChangeReview) => {
     if (added.effects.some(isDestructive)) show({ effects: [...shown.effects, ...added.effects] });
     return ask(added);
-  });
+  };
+  const saves = createSaves(context, locked, effects, { onSaved: (saved) => show({ saved }), agree });
+  const claims = createRecovery(context, locked, effects, agree);
   const checkVersions = async (checked: readonly Effect[]) =>
     (await openVersionGuard(context, locked, change.targets))(checked);
   const recheck = async () => {
@@ -109,8 +110,9 @@ function openChangeRun<P extends ChangePlan, T>(
     await claims.hold([...found.effects, ...(await saves.save(found))]);
   };
   const save = async () => void (await saves.save(review));
+  const { saved, stopped } = saves;
   return {
-    run: { ...locked, effects, recheck, extendPlan, save, stopped: saves.stopped, recovery: claims.recovery },
+    run: { ...locked, effects, recheck, extendPlan, save, saved, stopped, recovery: claims.recovery },
     claims,
     saves,
     checkVersions,

@@ -2,7 +2,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Machine } from "../../clients/machines/provider.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import type { VolumeList } from "../volumes/locations.ts";
-import type { Effect } from "../infrastructure/effects.ts";
+import type { Effect, SavedVolume } from "../infrastructure/effects.ts";
 import type { UnfinishedOperation } from "../infrastructure/ledger/ledger.ts";
 import type { InterruptedRestore } from "../infrastructure/ledger/unfinished.ts";
 
@@ -38,6 +38,8 @@ export interface ChangePlan {
   readonly savesLater?: boolean;
   /** An interrupted run has saved what this one destroys, and has left a cluster that may not respond. */
   readonly hasSaved?: boolean;
+  /** What an interrupted restore has saved. Its pods may have run since, but the undo leads to this data. */
+  readonly earlierSaves?: readonly SavedVolume[] | undefined;
   /** Set if --yes is not enough to lose volumes. @param losses completes "This would …" */
   readonly refuseLoss?: ((losses: string) => CastleError) | undefined;
 }

@@ -13,6 +13,8 @@ export interface DoomedData {
   readonly erased: readonly string[];
   readonly lost: readonly LocatedVolume[];
   readonly overwritten: readonly string[];
+  /** The PersistentVolumes that a restore leaves without their claims. No later plan would see their data. */
+  readonly orphaned: readonly string[];
   readonly folders: readonly HostFolder[];
   /** The Kubernetes API has not listed `lost`. */
   readonly isRecalled: boolean;
@@ -35,8 +37,11 @@ export function listDoomedData(plan: ChangePlan, losses: Losses): DoomedData | u
   const overwritten = plan.effects.flatMap(nameOverwritten);
   const folders = losses.folders.filter(({ isExcluded }) => !isExcluded);
   const isRecalled = erased.length > 0 && losses.effects.some(({ kind }) => kind === "lose-unknown-volumes");
-  if (lost.length + overwritten.length + folders.length === 0 && !isRecalled) return undefined;
-  return { plan, erased, lost, overwritten, folders, isRecalled };
+  const orphaned = [...plan.effects, ...losses.effects].flatMap((one) =>
+    one.kind === "orphan-volume" ? (one.volume ?? []) : [],
+  );
+  if ([lost, overwritten, orphaned, folders].flat().length === 0 && !isRecalled) return undefined;
+  return { plan, erased, lost, overwritten, orphaned, folders, isRecalled };
 }
 
 function nameOverwritten(effect: Effect): readonly string[] {

@@ -52,8 +52,15 @@ export async function examineRunning(
     .filter((claim) => doomed.lost.every((one) => one.claim !== claim))
     .flatMap((claim) => locateOverwritten(survey, run, claim));
   const verdicts = [...doomed.lost, ...overwritten].map((one) => ({ ...one, verdict: judge(survey, one) }));
+  // Their data stays on the nodes, so one that cannot be read does not stop a restore.
+  const orphans = survey.located.filter(
+    (one) =>
+      doomed.orphaned.includes(one.volume ?? "") &&
+      verdicts.every(({ claim }) => claim !== one.claim) &&
+      judge(survey, one) === "readable",
+  );
   return {
-    readable: verdicts.filter(({ verdict }) => verdict === "readable"),
+    readable: [...verdicts.filter(({ verdict }) => verdict === "readable"), ...orphans],
     saved: verdicts.flatMap(({ verdict }) =>
       typeof verdict === "object" && "claim" in verdict ? verdict : [],
     ),
@@ -150,8 +157,14 @@ function isDisposable(
 }
 
 /** The owner has kept the volume of a deleted claim, unless its provisioner is about to delete it. */
-function judgeReleased({ objects }: Survey, { claim, volume }: LocatedVolume): Verdict {
+function judgeReleased(
+  { disks, doomed, located, objects }: Survey,
+  { claim, volume }: LocatedVolume,
+): Verdict {
   const { spec } = objects.find(({ name }) => name === volume)?.object ?? {};
+  // Its node may have left the cluster, as after castle scale.
+  const { copies } = located.find((one) => one.volume === volume) ?? {};
+  if (listHolders({ copies }, doomed.erased, disks).length === 0) return "unneeded";
   if (spec?.claimRef?.uid === undefined || spec.persistentVolumeReclaimPolicy === "Delete") return "unneeded";
   return {
     reason: `its PersistentVolume ${volume} has no claim`,
@@ -164,7 +177,7 @@ function hasOtherInstance(
   { claims, doomed, instances }: Survey,
   { database, request }: SurveyedClaim,
 ): boolean {
-  if (database === undefined || doomed.overwritten.length > 0) return false;
+  if (database === undefined || doomed.overwritten.length + doomed.orphaned.length > 0) return false;
   return claims.some(({ database: other, name, request: { metadata } }) => {
     return (
       other === database &&

@@ -33,6 +33,8 @@ export interface Losses extends ChangeReview, Pick<Erasure, "erased"> {
   /** The lost volumes of claims, except for those on castle's data disks. */
   readonly volumes: readonly LocatedVolume[];
   readonly folders: readonly HostFolder[];
+  /** The claims whose volumes are newer than the backup that the plan restores. */
+  readonly newer: readonly string[];
 }
 
 /** The volumes and disks that a plan's wipes and deletions destroy. */
@@ -89,6 +91,7 @@ export async function findLosses(
     notes: [...volumes.notes, ...orphans.notes, ...locked.notes],
     volumes: volumes.volumes,
     folders,
+    newer: orphans.newer,
     erased,
     refusals,
   };
@@ -170,8 +173,6 @@ function toFolderLoss({ workload, node, path }: HostFolder): Effect {
   return { kind: "lose-folder", name: workload, folder: path, ...(node !== undefined && { node }) };
 }
 
-const advise = (claim: string) => `If a newer backup has it: castle volumes restore ${claim}.`;
-
 /** Completes "Its data stays". For example, Mayastor deletes every volume that the restored etcd lacks. */
 function describeDeletion({ effects, mayDeleteOrphans }: ChangePlan): string {
   if (hasEffect(effects, "lose-unknown-volumes")) return " unless its storage system deletes it";
@@ -183,9 +184,9 @@ async function findOrphanedVolumes(
   context: CastleContext,
   run: CastleRun | undefined,
   plan: ChangePlan,
-): Promise<Omit<ChangeReview, "refusals">> {
+): Promise<Pick<Losses, "effects" | "notes" | "newer">> {
   const { effects, backupVolumes } = plan;
-  if (backupVolumes === undefined) return { effects: [], notes: [] };
+  if (backupVolumes === undefined) return { effects: [], notes: [], newer: [] };
   const { castle } = run ?? context;
   const emptied = listEmptied(castle, effects);
   const isTotal = emptied.length === castle.nodes.length;
@@ -202,19 +203,17 @@ async function findOrphanedVolumes(
     effects.some((one) => one.kind === "lose-volume" && one.volume === volume);
   const orphans = newer.filter((one) => !isTotal && !isGoneWith(one, emptied) && !isDeleted(one));
   return {
+    newer: newer.map(({ claim }) => claim),
     effects: orphans.map(({ claim, volume }) => ({ kind: "orphan-volume", claim, volume })),
     notes: [
       ...orphans.map(({ claim, path, copies }) => {
         const place = `${path === undefined ? "" : ` in ${path}`} on ${copies?.flat().join(", ") ?? "the nodes"}`;
         const unless = path === undefined ? describeDeletion(plan) : "";
-        return `The volume of ${claim} is newer than the backup. Its data stays${place}${unless}, but a new claim may get an empty volume. ${advise(claim)}`;
+        return `The volume of ${claim} is newer than the backup. Its data stays${place}${unless}, but a new claim may get an empty volume.`;
       }),
       ...newer
         .filter((one) => !orphans.includes(one))
-        .map(
-          ({ claim }) =>
-            `The volume of ${claim} is newer than the backup, so its data does not return. ${advise(claim)}`,
-        ),
+        .map(({ claim }) => `The volume of ${claim} is newer than the backup, so its data does not return.`),
       ...(live === undefined && !isTotal
         ? ["The Kubernetes API cannot be asked, so there may be newer volumes that castle does not know of."]
         : []),

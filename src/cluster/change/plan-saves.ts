@@ -45,13 +45,21 @@ export async function planSaves(
   const isRefused = unsaved.length > 0 && context.acceptsDataLoss !== true;
   const effects = readable.map(({ claim, volume }): Effect => ({ kind: "save-volume", claim, volume }));
   const claims = readable.map(({ claim }) => claim);
+  const earlier = plan.earlierSaves ?? [];
   return {
     effects,
     safe: [...claims, ...found.saved.map(({ claim }) => claim)],
-    saved: found.saved,
+    saved: [
+      ...earlier,
+      ...found.saved.filter((one) => earlier.every(({ snapshot }) => snapshot !== one.snapshot)),
+    ],
     refusals: isRefused ? [notSavedError(context, unsaved)] : [],
     notes: [
-      ...describeSaves(claims, plan.effects),
+      ...earlier.map(
+        ({ claim, backup }) =>
+          `The data of ${claim} from before the interrupted restore is kept in ${backup}.`,
+      ),
+      ...describeSaves(context, claims, plan.effects),
       ...(isRefused ? [] : describeUnsaved(unsaved).map((sentence) => `${sentence}.`)),
     ],
   };
@@ -62,15 +70,23 @@ export function isReplacing(effects: readonly Effect[], claim: string): boolean 
   return hasEffect(effects, "restore-etcd") || isOverwritten(effects, claim);
 }
 
-function describeSaves(claims: readonly string[], effects: readonly Effect[]): readonly string[] {
+function describeSaves(
+  { acceptsDataLoss }: CastleContext,
+  claims: readonly string[],
+  effects: readonly Effect[],
+): readonly string[] {
   if (claims.length === 0) return [];
   const replaced = claims.filter((claim) => isReplacing(effects, claim));
   const returning = claims.filter((claim) => !replaced.includes(claim));
   const when = hasEffect(effects, "reconcile") ? "" : " at the next castle up,";
+  const otherwise =
+    acceptsDataLoss === true
+      ? "it loses what no backup has, because of --accept-data-loss"
+      : "castle stops before it changes any data";
   return [
     returning.length > 0 && `The data of ${returning.join(", ")} returns${when} with every write.`,
     replaced.length > 0 && `The current data of ${replaced.join(", ")} is kept in a pinned backup.`,
-    "If a volume cannot be read, or the backup location has no room for it, castle stops before it changes any data.",
+    `If a volume cannot be read, or the backup location has no room for it, ${otherwise}.`,
   ].filter((note) => note !== false);
 }
 

@@ -78,12 +78,15 @@ async function reviewData(
   const unsaved = [...plan.effects, ...losses].flatMap((one) =>
     one.kind === "lose-volume" && findRestore(restores.effects, one.claim) === undefined ? one.claim : [],
   );
+  const advice = found.newer
+    .filter((claim) => !saves.safe.includes(claim))
+    .map((claim) => `If a newer backup has ${claim}: castle volumes restore ${claim}.`);
   return {
     ...restores,
     losses,
     saved: saves.saved,
     effects: [...saves.effects, ...restores.effects],
     refusals: saves.refusals,
-    notes: [...saves.notes, ...restores.notes, ...(await describeBackupAges(context, unsaved))],
+    notes: [...advice, ...saves.notes, ...restores.notes, ...(await describeBackupAges(context, unsaved))],
   };
 }

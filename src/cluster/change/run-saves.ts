@@ -3,6 +3,7 @@ import { quoteForShell } from "../../support/quote.ts";
 import type { CastleContext } from "../context/context.ts";
 import { type Effect, findRestore, hasEffect, type SavedVolume } from "../infrastructure/effects.ts";
 import type { DrainingRun } from "../node/drain/draining-run.ts";
+import { describeBackupAges } from "./backup-ages.ts";
 import { isReplacing } from "./plan-saves.ts";
 import type { ChangeReview } from "./review.ts";
 import { saveVolumes } from "./save-volumes.ts";
@@ -11,16 +12,22 @@ import { StoppedClaims } from "./stopped-claims.ts";
 /** With these errors, the node is still in service. */
 const NODE_STAYS = new Set(["lifecycle/drain-blocked", "lifecycle/storage-at-risk"]);
 
+interface SaveListeners {
+  /** Receives all that is saved so far, also by an interrupted command. */
+  readonly onSaved: (saved: readonly SavedVolume[]) => void;
+  /** Shows what the plan could not know, and asks if that is a loss. */
+  readonly agree: (review: ChangeReview) => Promise<void>;
+}
+
 /**
  * Carries out the saves of a plan.
  * @param effects the agreed plan. Each saved claim that is to return gets a restore of its new snapshot there.
- * @param onSaved receives all that is saved so far, also by an interrupted command
  */
 export function createSaves(
   context: CastleContext,
   run: DrainingRun,
   effects: Effect[],
-  onSaved: (saved: readonly SavedVolume[]) => void,
+  { onSaved, agree }: SaveListeners,
 ) {
   const stopped = new StoppedClaims(run, effects);
   const saved: SavedVolume[] = [];
@@ -38,23 +45,50 @@ export function createSaves(
     effects.push({ kind: "restore-volume", ...save, ...deferred, ifEmpty: true, isSaved: true });
   };
 
+  // A repeated restore may also save what its first run has written.
   const addUndo = (one: SavedVolume): SavedVolume =>
-    isReplacing(effects, one.claim)
+    one === saved.find(({ claim }) => claim === one.claim) && isReplacing(effects, one.claim)
       ? { ...one, undo: `castle volumes restore ${one.claim} --from ${quoteForShell(one.backup)}` }
       : one;
+
+  /** The plan has promised every write of these claims. */
+  const announceUnsaved = async (planned: readonly Effect[], failed: readonly string[]) => {
+    const unsaved = planned.flatMap((one) =>
+      one.kind === "save-volume" && saved.every(({ claim }) => claim !== one.claim) ? one : [],
+    );
+    const lost = unsaved.filter(({ claim }) => failed.includes(claim));
+    const gone = unsaved.flatMap(({ claim }) =>
+      failed.includes(claim) || isReplacing(effects, claim) ? [] : claim,
+    );
+    const notes = [
+      ...(gone.length === 0 ? [] : [`There was no data of ${gone.join(", ")} to save.`]),
+      ...(await describeBackupAges(context, [...gone, ...lost.map(({ claim }) => claim)])),
+    ];
+    const losses = lost.map((one): Effect => ({ ...one, kind: "lose-volume" }));
+    await agree({ effects: losses, notes, differences: notes, refusals: [] }).catch(
+      async (error: unknown) => {
+        await stopped.release();
+        throw error;
+      },
+    );
+  };
 
   /** @returns the effects that it has added */
   const save = async (review: ChangeReview): Promise<readonly Effect[]> => {
     const before = new Set(effects);
     const all = review.effects.flatMap((one) => (one.kind === "save-volume" ? one.claim : []));
     saved.push(...(review.saved ?? []));
+    const failed: string[] = [];
     for (const isReplaced of [true, false]) {
       const claims = all.filter((claim) => isReplacing(effects, claim) === isReplaced);
       if (claims.length === 0) continue;
-      saved.push(...(await saveVolumes(context, run, { claims, isReplaced, stopped })));
+      const result = await saveVolumes(context, run, { claims, isReplaced, stopped });
+      saved.push(...result.saved);
+      failed.push(...result.failed);
       if (!isReplaced) claims.forEach(addReturn);
     }
     if (saved.length > 0) onSaved(saved.map(addUndo));
+    await announceUnsaved(review.effects, failed);
     return effects.filter((effect) => !before.has(effect));
   };
 
@@ -67,5 +101,5 @@ export function createSaves(
     throw error;
   };
 
-  return { save, stopped, releaseReplaced, releaseAfter };
+  return { save, saved, stopped, releaseReplaced, releaseAfter };
 }

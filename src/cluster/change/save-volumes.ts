@@ -26,31 +26,33 @@ const STEP = { id: "save", title: "Volumes saved" };
 
 /**
  * Backs up these claims with every write, and leaves their pods stopped. Each hold records its claim's snapshot.
- * @returns those that had data
+ * @returns `failed`: those that `--accept-data-loss` has given up. The others that are not `saved` had no data.
  * @throws CastleError volume/not-saved, lifecycle/drain-blocked; the pods then run again
  */
 export async function saveVolumes(
   context: CastleContext,
   run: DrainingRun,
   save: Save,
-): Promise<readonly SavedVolume[]> {
+): Promise<{ readonly saved: readonly SavedVolume[]; readonly failed: readonly string[] }> {
+  const failed: string[] = [];
   const giveUp = (claims: readonly string[], error: CastleError) => {
     const unsaved = claims.map((name) => ({ ...toObstacle(error), name }));
     if (context.acceptsDataLoss !== true) throw notSavedError(context, unsaved, error);
     for (const message of describeUnsaved(unsaved)) run.report({ type: "warning", message });
+    failed.push(...claims);
   };
   try {
     const { saved } = await runStep(run.report, STEP, () =>
       withClusterApi(run, (api) => takeSave(context, run, api, { ...save, giveUp })),
     );
-    return saved;
+    return { saved, failed };
   } catch (error) {
     const isExplained =
       !isFailure(error) || ["volume/not-saved", "lifecycle/drain-blocked"].includes(error.code);
     if (isExplained || context.acceptsDataLoss !== true) await save.stopped.release(save.claims);
     if (isExplained) throw error;
     giveUp(save.claims, error);
-    return [];
+    return { saved: [], failed };
   }
 }
 

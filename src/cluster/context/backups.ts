@@ -109,12 +109,14 @@ export async function findBackupFile(context: HostContext, backup: string): Prom
 
 /**
  * Finds a backup by its name in the cluster's storage, or as `newest`.
+ * @param prefersWhole `newest` is a save only if there is no other backup
  * @throws CastleError backup/place, backup/not-found
  */
 export async function findBackup(
   context: CastleContext,
   backup: string,
   from: string | undefined,
+  { prefersWhole = false } = {},
 ): Promise<FoundBackup> {
   const { castle } = context;
   const storage = openBackupStorage(context, from);
@@ -134,7 +136,8 @@ export async function findBackup(
     return preferred;
   };
   const place = { storage, castle: castle.name };
-  const [newest] = (await readNewestBackups(place, { ...search, select, count: 0 })).backups;
+  const { backups } = await readNewestBackups(place, { ...search, select, count: 0 });
+  const newest = backups.find(({ origin }) => !prefersWhole || origin?.save === undefined) ?? backups[0];
   if (newest !== undefined) return found(newest.name);
   throw new CastleError("backup/not-found", {
     message: `${storage.description} has no backup of cluster ${castle.name}`,

@@ -45,7 +45,8 @@ export async function verifyStoredBackup(
   options: VerifyOptions & { readonly from: string | undefined },
 ) {
   const location =
-    (await findBackupFile(context, backup)) ?? (await findBackup(context, backup, options.from));
+    (await findBackupFile(context, backup)) ??
+    (await findBackup(context, backup, options.from, { prefersWhole: true }));
   return { location, verification: options.dryRun ? undefined : await verify(context, options, location) };
 }
 

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { listClaims } from "../../cluster/backup/files/claims.ts";
-import { listCopies, listLosses } from "../../cluster/backup/files/copies.ts";
+import { listCopies, listLosses, type StoredCopy } from "../../cluster/backup/files/copies.ts";
 import { parseBackupName } from "../../cluster/backup/files/file-name.ts";
 import { isSameOrigin } from "../../cluster/backup/files/origin.ts";
 import { planRetention } from "../../cluster/backup/files/retention.ts";
@@ -42,7 +42,17 @@ export async function listBackups(context: HostContext, file: string, from: stri
       ...missingCopies.map((copy) => ({ ...copy, reason: `${castle}.volumes lacks its snapshot` })),
     ],
   };
-  return { castle, place: storage.description, backups, newest, kept, losses: listLosses(copies, name) };
+  // A later save that lacks a claim says nothing about it.
+  const isCurrent = (copy: StoredCopy) =>
+    copy.backup === name && copies.find(({ claim }) => claim === copy.claim)?.snapshot === copy.snapshot;
+  return {
+    castle,
+    place: storage.description,
+    backups,
+    newest,
+    kept: kept.filter((copy) => !isCurrent(copy)),
+    losses: listLosses(copies, name),
+  };
 }
 
 /** With --from, castle.yaml may be missing: the cluster's name is then taken from the file names. */

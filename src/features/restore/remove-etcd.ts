@@ -12,6 +12,7 @@ import { askProviders } from "../../cluster/infrastructure/providers.ts";
 import { saveCertificates } from "../../cluster/platform/certificates/saved-certificates.ts";
 import { saveClusterKeys } from "../../cluster/platform/sops-secret.ts";
 import { saveVolumesBeforeWipe } from "../../cluster/backup/recovery/external-volumes.ts";
+import type { RecoveryRun } from "../../cluster/backup/recovery/recovery-run.ts";
 import { listPhysical } from "../../spec/metal.ts";
 import { tryPoll } from "../../support/poll.ts";
 import { omitRestored } from "./check-volumes.ts";
@@ -31,7 +32,7 @@ const MOUNT_TIMEOUT_MS = 60_000;
  * @returns the nodes as they were found, the claims that start empty, and the values to replace in the snapshot
  */
 export async function removeEtcd(
-  run: CastleRun,
+  run: CastleRun & Pick<RecoveryRun, "saved">,
   clients: NodeClients,
   given: RestoreSource,
   { wipes, acceptedRisks = [] }: RestorePlan,
@@ -54,6 +55,7 @@ export async function removeEtcd(
       // castle up would neither remove Nodes nor move claims.
       volumes: source.volumes !== undefined || source.move.effects.length > 0 || undefined,
       emptyClaims,
+      saved: run.saved,
     });
     await clearEtcd(run, planes).catch(async (error: unknown) => {
       const names = planes.map(({ client }) => client.name);

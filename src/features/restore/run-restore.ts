@@ -105,10 +105,14 @@ async function restoreOpened(host: HostContext, opened: OpenedRestore, given: Re
     verb: "restore",
     overwrite: options.overwrite,
     effects: [{ kind: "restore-etcd" }, { kind: "reconcile" }],
-    plan: async (run) => ({
-      ...(await planClusterRestore(run, source, options)),
-      hasSaved: (await readInterruptedRestore(run))?.backup === source.repeat,
-    }),
+    plan: async (run) => {
+      const interrupted = await readInterruptedRestore(run);
+      return {
+        ...(await planClusterRestore(run, source, options)),
+        hasSaved: interrupted?.backup === source.repeat,
+        earlierSaves: interrupted?.saved,
+      };
+    },
     planWithoutLab: () => planWithoutLab(context, source, options),
     checksFirst: missing.size > 0,
     prepare: async () => {

@@ -1,3 +1,4 @@
+import type { SavedVolume } from "../../infrastructure/effects.ts";
 import type { RestoringRun } from "../../infrastructure/restoring-run.ts";
 import type { SavedClaim } from "../files/contents.ts";
 import type { CastleError } from "../../../support/errors/castle-error.ts";
@@ -13,6 +14,8 @@ export interface RecoveryRun extends RestoringRun {
   readonly recovery?: ClaimRecovery | undefined;
   /** The claims that had no hold until this run stopped their pods to save them. */
   readonly stopped?: { readonly claims: readonly string[] };
+  /** What the command, or an interrupted run of it, has saved so far. */
+  readonly saved?: readonly SavedVolume[];
   /** For a plan with `savesLater`. It returns once the data is saved, and leaves the pods stopped. */
   readonly save?: () => Promise<void>;
 }

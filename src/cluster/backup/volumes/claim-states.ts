@@ -1,7 +1,7 @@
 import { describeSize, findLoss, mergeCopies, type StoredCopy } from "../files/copies.ts";
 import { describeOrigin, isSameOrigin } from "../files/origin.ts";
 import type { StoredBackup } from "../files/stored-backups.ts";
-import { isChecked } from "./claims/checked-mark.ts";
+import { isChecked, wasRestoredFrom } from "./claims/checked-mark.ts";
 import { type Choice, findDatabase, type SurveyedClaim } from "./selection.ts";
 import type { ClaimState } from "../../volumes/documents.ts";
 
@@ -88,7 +88,8 @@ function judgeRecreated({ claim, request }: Subject, copy: StoredCopy) {
 }
 
 function judgeNewest(claim: string, backups: readonly StoredBackup[], copy: StoredCopy | undefined) {
-  const { volumes, origin } = backups[0] ?? {};
+  // A save has not tried to read the claims that it lacks.
+  const { volumes, origin } = backups.find((one) => !one.origin?.save || one.name === copy?.backup) ?? {};
   if (copy === undefined && origin?.hasVolumes === true && volumes === undefined)
     return { protection: "unknown", reason: "the newest backup's list of volumes cannot be read" } as const;
   const hasFailed = volumes?.missing.some((gap) => gap.claim === claim) === true;
@@ -103,8 +104,15 @@ function judgeNewest(claim: string, backups: readonly StoredBackup[], copy: Stor
   return { reason: reasons.filter(Boolean).join("; ") || undefined };
 }
 
-/** A claim that is created again may have started empty, except on a data disk, where its name finds its folder. */
-function isOfEarlierClaim({ claim, claimUid, source, taken }: StoredCopy, subject: Subject): boolean {
+/**
+ * A claim that is created again may have started empty, unless this snapshot was restored to it, or it is on a data disk,
+ * where its name finds its folder.
+ */
+function isOfEarlierClaim(
+  { claim, claimUid, snapshot, source, taken }: StoredCopy,
+  subject: Subject,
+): boolean {
+  if (subject.request !== undefined && wasRestoredFrom(subject.request, snapshot)) return false;
   const { uid, creationTimestamp = taken } = subject.request?.metadata ?? {};
   if (source === undefined || uid === undefined || claim !== subject.claim) return false;
   return claimUid === undefined ? Date.parse(creationTimestamp) > Date.parse(taken) : claimUid !== uid;

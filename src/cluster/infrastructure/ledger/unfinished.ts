@@ -22,6 +22,11 @@ const noteShape = z.object({
   emptyClaims: z.array(z.string()).optional(),
   /** The data disks do not have all of the backup's volumes yet. */
   volumes: z.boolean().optional(),
+  /** The snapshots of the data that it replaces. Their holds do not outlive etcd. */
+  saved: z
+    .array(z.object({ claim: z.string(), snapshot: z.string(), taken: z.string(), backup: z.string() }))
+    .readonly()
+    .optional(),
 });
 
 /** etcd has to be restored from this backup. Creating the cluster with an empty etcd would lose its data. */

@@ -184,7 +184,7 @@ async function listAllClaims(
   return [...listed, ...others.map(describeOmitted)];
 }
 
-/** A volume that could not be backed up fails verification too. */
+/** A volume that could not be backed up fails verification too. A save is not meant to have them all. */
 async function verifyHeldVolumes(
   context: CastleContext,
   storage: BackupStorage,
@@ -192,8 +192,8 @@ async function verifyHeldVolumes(
   restores: boolean,
 ): Promise<VolumesVerification | undefined> {
   if (backup.manifest.volumes === undefined) return undefined;
-  const { held, missing } = backup.manifest.volumes;
-  const gaps = missing.map(({ claim = "*", node }) => ({
+  const { held, missing, save } = backup.manifest.volumes;
+  const gaps = (save === undefined ? missing : []).map(({ claim = "*", node }) => ({
     claim,
     reason: `it was not backed up${node === "" ? "" : ` from ${node}`}`,
   }));

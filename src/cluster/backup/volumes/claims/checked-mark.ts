@@ -48,6 +48,10 @@ export function isChecked({ metadata: { annotations } }: PersistentVolumeClaim):
   return CHECKED in annotations || RESTORED in annotations;
 }
 
+export function wasRestoredFrom({ metadata }: PersistentVolumeClaim, snapshot: string): boolean {
+  return metadata.annotations[CHECKED]?.endsWith(` ${snapshot}`) === true;
+}
+
 /** The snapshot that castle has restored to the claim on this disk. */
 export function findRestoredSnapshot({ metadata }: PersistentVolumeClaim, disk: string): string | undefined {
   const [marked, snapshot] = (metadata.annotations[CHECKED] ?? "").split(" ");
