@@ -51,10 +51,10 @@ export async function decideRestores(
 
 async function decide(open: OpenCopies, candidate: Candidate): Promise<Omit<Decision, "claim">> {
   const { saved, recovery } = candidate;
-  // One that is waiting for a backup's data may have nothing to save.
-  if (candidate.isSaving === true && recovery === undefined) return {};
-  const archive = findOwnArchive(saved?.walArchive);
   const isRequested = (recovery?.source ?? recovery?.save) !== undefined || recovery?.overwrites === true;
+  // One that is waiting for a certain snapshot may have nothing to save.
+  if (candidate.isSaving === true && !isRequested && recovery?.snapshot === undefined) return {};
+  const archive = findOwnArchive(saved?.walArchive);
   if (archive !== undefined && !isRequested) return { archive };
   let chosen: Awaited<ReturnType<typeof choose>>;
   try {
