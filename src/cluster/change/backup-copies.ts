@@ -218,7 +218,9 @@ async function openCopies(
   );
   const copies = putOwnFirst([...newer, ...own, ...others.filter((copy) => !newer.includes(copy))]);
   if (copies.length === 0) return undefined;
-  const repository = await openRestoreSource(storage, contents, []);
+  // A backup from before the first claim has no key, and the one that has the copies may be misdated.
+  const secrets = contents.secrets.has("volumes-key") ? contents.secrets : await readSecrets(store);
+  const repository = await openRestoreSource(storage, { ...contents, secrets }, []);
   const saved = claims?.definitions ?? [];
   // Backups of earlier releases have the archives only in their objects, which etcd may have encrypted.
   const definitions =
