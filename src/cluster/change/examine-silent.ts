@@ -79,7 +79,7 @@ async function findLost(
     names.push(`any volume on ${present.join(", ")}`);
   const obstacle: Obstacle = explainSilence(present, disks) ?? {
     reason: NO_API,
-    hint: "bring the API back: castle doctor shows what is wrong, and castle restore replaces a lost etcd without a wipe",
+    hint: "bring the API back: castle doctor shows what is wrong. If etcd is lost, castle restore reverts it to a backup, and keeps the volumes",
   };
   return names.map((name) => ({ ...obstacle, name }));
 }
