@@ -32,3 +32,9 @@ it("gives up while errors keep arriving, and sooner if nothing has worked yet", 
   expect(await givesUp(READ_ALL, RETRY, 100, RETRY, 100, RETRY, 100, RETRY)).toBe(true);
   expect(await givesUp(RETRY, 31, RETRY)).toBe(true);
 });
+
+it("gives up if restic goes on reporting progress after a write has failed for good", async () => {
+  const lost = "Save(<data/1a>) failed: sftp: no space left on device";
+  expect(await givesUp(READ_ALL, lost, 5, READ_ALL)).toBe(false);
+  expect(await givesUp(READ_ALL, lost, 31, READ_ALL)).toBe(true);
+});

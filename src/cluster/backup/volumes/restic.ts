@@ -61,6 +61,9 @@ wait $!
 const RETRY_TIMEOUTS_MS = { starting: 30_000, working: 300_000 };
 /** Longer than restic waits between two attempts, and then for a response. */
 const RECOVERY_PERIOD_MS = 180_000;
+/** After this line restic normally exits. If it was sending its last packs, 0.18 reports progress forever instead. */
+export const LOST_PACK = /^Save\(<data\/\w+>\) failed: /m;
+const EXIT_TIMEOUT_MS = 30_000;
 const MAX_ERROR_LINES = 50;
 /** Errors that leave no gap in a snapshot: the application deleted a file, or data is stored again after a repair. */
 const HARMLESS = /no such file or directory|storing the file again/;
@@ -143,6 +146,7 @@ export function watchOutput(
   const errors: string[] = [];
   let hasFileErrors = false;
   let doneBytes = 0;
+  let exitDeadline = Number.POSITIVE_INFINITY;
   let [failingSince, lastFailure] = [0, Number.NEGATIVE_INFINITY];
   const toError = (exitCode?: number) => resticError(repository, { exitCode, output: errors.join("\n") });
   const noteRetry = () => {
@@ -160,6 +164,7 @@ export function watchOutput(
       if (bytes > doneBytes) lastFailure = Number.NEGATIVE_INFINITY;
       doneBytes = bytes;
       onProgress?.(bytes, message.total_bytes);
+      if (Date.now() > exitDeadline) failure.abort(toError());
     } else if (value !== undefined && message?.message_type.endsWith("error") !== true) {
       messages.push(value);
     } else if (line.includes("operation successful after")) {
@@ -168,6 +173,7 @@ export function watchOutput(
       if (errors.push(line) > MAX_ERROR_LINES) errors.shift();
       hasFileErrors ||= message?.message_type === "error" && !HARMLESS.test(line);
       if (line.includes("retrying after")) noteRetry();
+      if (LOST_PACK.test(line)) exitDeadline = Date.now() + EXIT_TIMEOUT_MS;
     }
   });
   const write = (chunk: Buffer) => void input.write(chunk);
