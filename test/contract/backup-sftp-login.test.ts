@@ -63,7 +63,8 @@ async function startUp(replies?: (() => Promise<boolean>)[], signal = context.si
   return { shown, outcome };
 }
 const [yes, no] = [async () => true, async () => false];
-const listWarnings = () => warnings.filter((one) => one.includes('"warning"'));
+const listWarnings = () =>
+  warnings.filter((one) => one.includes('"warning"') && !one.includes("Created the age identity"));
 const listKeys = (text = "") => text.match(/^restrict .*/gm) ?? [];
 
 /** The outcome and the warnings of a run without a terminal. */

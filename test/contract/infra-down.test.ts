@@ -67,9 +67,15 @@ it("down --yes refuses to destroy a data disk that was moved in Proxmox", async 
   await editMachine(proxmox, machine, { delete: "unused0" });
 });
 
+it("down --yes refuses a machine that is off, because it may have volumes", async () => {
+  expect(await down("--yes")).toMatchObject({ code: "volume/not-saved" });
+});
+
 it("down names the machines before it asks, and with --dry-run", async () => {
-  expect(await down()).toMatchObject({ message: expect.stringContaining(`${node}: VM 191000 on pve1`) });
-  expect(await down("--yes", "--dry-run")).toMatchObject({
+  expect(await down("--accept-data-loss")).toMatchObject({
+    message: expect.stringContaining(`${node}: VM 191000 on pve1`),
+  });
+  expect(await down("--yes", "--accept-data-loss", "--dry-run")).toMatchObject({
     dryRun: true,
     machines: [node],
     keptDisks: disks,
@@ -78,7 +84,7 @@ it("down names the machines before it asks, and with --dry-run", async () => {
 });
 
 it("down --yes keeps the data disks", async () => {
-  expect(await down("--yes")).toMatchObject({
+  expect(await down("--yes", "--accept-data-loss")).toMatchObject({
     machines: [node],
     extraDisks: [],
     keptDisks: disks,
