@@ -24,8 +24,9 @@ function describeTerminal() {
   return { cwd: folder, env: { ...env, CASTLE_PARTS: partsStore.objects.root, PROXMOX_VE_API_TOKEN: token } };
 }
 
+// Without secrets, castle cannot tell that the machine has no volumes.
 const down = async (...flags: string[]): Promise<unknown> =>
-  JSON.parse((await castle(describeTerminal(), "down", "-o", "json", ...flags)).stdout);
+  JSON.parse((await castle(describeTerminal(), "down", "--accept-data-loss", "-o", "json", ...flags)).stdout);
 const listIds = async () => (await client.machines()).map(({ vmid }) => vmid);
 const getFile = () => known(proxmox.lab.hypervisor.datacenter).file;
 

@@ -88,7 +88,7 @@ it.each([`replace ${node}`, "scale --workers 0"])("%s --dry-run names the extra 
 it.each([
   [`replace ${node}`, "lifecycle/secrets-lost"],
   ["scale --workers 0", "lifecycle/secrets-lost"],
-  ["down", "lifecycle/needs-yes"],
+  ["down --accept-data-loss", "lifecycle/needs-yes"],
 ])("%s has the plan of its dry run, and stops with %s", async (line, code) => {
   const { plan } = JSON.parse((await run(`${line} --dry-run -o json`)).stdout);
   const { stdout } = await run(`${line} -o json`);
@@ -123,7 +123,7 @@ it("only the disks of proxmox-csi are detached after a wipe", async () => {
 
 it("down --yes warns of them and destroys no other, without a state and without waiting for the guests", async () => {
   const shutdowns = vi.spyOn(proxmox.lab.driver, "shutdown");
-  const { stdout, stderr } = await run("down --yes -o json");
+  const { stdout, stderr } = await run("down --yes --accept-data-loss -o json");
   expect(JSON.parse(stdout)).toMatchObject({ machines: ["keep-cp-1", node], extraDisks });
   expect(findUnnamed(stderr)).toEqual([]);
   expect(shutdowns).not.toHaveBeenCalled();

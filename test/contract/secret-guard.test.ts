@@ -105,7 +105,11 @@ describe("down", () => {
   ])("does not call a running cluster unresponsive (has a store: %s)", async (hasStore, text) => {
     const { file, run } = await prepare({ isOutdated: true });
     if (!hasStore) await rm(file);
-    expect(await run("down", "--dry-run")).toMatchObject({
+    expect(await run("down", "--yes")).toMatchObject({
+      code: "volume/not-saved",
+      message: expect.stringContaining(text),
+    });
+    expect(await run("down", "--dry-run", "--accept-data-loss")).toMatchObject({
       plan: { notes: expect.arrayContaining([expect.stringContaining(text)]) },
     });
   });
@@ -115,7 +119,7 @@ describe("down", () => {
     await edit({ talos: { patches: [{ machine: { env: { A: `$\${LANG}` } } }] } });
     await rm(file);
     vi.mocked(down).mockResolvedValueOnce([]);
-    expect(await run("down", "--yes")).toMatchObject({ exit: 0 });
+    expect(await run("down", "--yes", "--accept-data-loss")).toMatchObject({ exit: 0 });
     expect(await exists(file)).toBe(false);
   });
 });

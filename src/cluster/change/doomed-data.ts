@@ -18,6 +18,7 @@ export interface DoomedData {
   readonly folders: readonly HostFolder[];
   /** The Kubernetes API has not listed `lost`. */
   readonly isRecalled: boolean;
+  readonly problem: Losses["problem"];
 }
 
 export interface SaveFindings {
@@ -41,7 +42,7 @@ export function listDoomedData(plan: ChangePlan, losses: Losses): DoomedData | u
     one.kind === "orphan-volume" ? (one.volume ?? []) : [],
   );
   if ([lost, overwritten, orphaned, folders].flat().length === 0 && !isRecalled) return undefined;
-  return { plan, erased, lost, overwritten, orphaned, folders, isRecalled };
+  return { plan, erased, lost, overwritten, orphaned, folders, isRecalled, problem: losses.problem };
 }
 
 function nameOverwritten(effect: Effect): readonly string[] {

@@ -78,7 +78,7 @@ async function findLost(
   if (names.length === 0 && exact === undefined && !isFinal)
     names.push(`any volume on ${present.join(", ")}`);
   const obstacle: Obstacle = explainSilence(present, disks) ?? {
-    reason: NO_API,
+    reason: doomed.problem?.replace(/^The/, "the") ?? NO_API,
     hint: "bring the API back: castle doctor shows what is wrong. If etcd is lost, castle restore reverts it to a backup, and keeps the volumes",
   };
   return names.map((name) => ({ ...obstacle, name }));

@@ -35,6 +35,8 @@ export interface Losses extends ChangeReview, Pick<Erasure, "erased"> {
   readonly folders: readonly HostFolder[];
   /** The claims whose volumes are newer than the backup that the plan restores. */
   readonly newer: readonly string[];
+  /** Why the Kubernetes API has not listed the volumes. */
+  readonly problem?: string | undefined;
 }
 
 /** The volumes and disks that a plan's wipes and deletions destroy. */
@@ -90,6 +92,7 @@ export async function findLosses(
     ],
     notes: [...volumes.notes, ...orphans.notes, ...locked.notes],
     volumes: volumes.volumes,
+    problem: volumes.problem,
     folders,
     newer: orphans.newer,
     erased,
@@ -121,7 +124,7 @@ async function findLostVolumes(
   run: CastleRun | undefined,
   { effects, backupVolumes }: ChangePlan,
   { erased, mounts }: Erasure,
-): Promise<Pick<Losses, "effects" | "notes" | "volumes">> {
+): Promise<Pick<Losses, "effects" | "notes" | "volumes" | "problem">> {
   const { nodes } = (run ?? context).castle;
   const isTotal = hasEffect(effects, "delete-etcd") || nodes.every(({ name }) => erased.includes(name));
   const emptied = effects.flatMap((effect) => (effect.kind === "delete-data-disk" ? effect.node : []));
@@ -147,6 +150,7 @@ async function findLostVolumes(
     effects: [...lost, { kind: "lose-unknown-volumes" }],
     notes: [`${problem}, ${origin}.`, ...notes],
     volumes: onNodes,
+    problem,
   };
 }
 
