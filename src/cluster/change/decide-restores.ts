@@ -41,12 +41,19 @@ export async function decideRestores(
   for (const candidate of candidates) {
     const { claim, saved, onlyFrom, storageClass = saved?.claim.spec.storageClassName ?? "" } = candidate;
     const decision = isExcluded({ claim, storageClass }, selection)
-      ? { isExcluded: true }
+      ? { isExcluded: true, warnings: warnOfUnusedSave(candidate) }
       : await decide(open, candidate);
     if (onlyFrom === undefined || onlyFrom.includes(decision.copy?.node ?? ""))
       decisions.push({ ...candidate, ...decision });
   }
   return decisions;
+}
+
+function warnOfUnusedSave({ claim, isLost, recovery }: Candidate): readonly string[] {
+  if (recovery?.save === undefined || recovery.overwrites === true || isLost !== true) return [];
+  return [
+    `${claim} does not get its saved data, because backup.volumes excludes it. That is in ${recovery.save.backup}.`,
+  ];
 }
 
 async function decide(open: OpenCopies, candidate: Candidate): Promise<Omit<Decision, "claim">> {

@@ -64,7 +64,10 @@ export function createSaves(
       ...(gone.length === 0 ? [] : [`There was no data of ${gone.join(", ")} to save.`]),
       ...(await describeBackupAges(context, [...gone, ...lost.map(({ claim }) => claim)])),
     ];
-    const losses = lost.map((one): Effect => ({ ...one, kind: "lose-volume" }));
+    // The plan already says what happens to a claim that gets older data.
+    const losses = lost.flatMap((one): Effect[] =>
+      isReplacing(effects, one.claim) ? [] : [{ ...one, kind: "lose-volume" }],
+    );
     await agree({ effects: losses, notes, differences: notes, refusals: [] }).catch(
       async (error: unknown) => {
         await stopped.release();
