@@ -8,7 +8,7 @@ import {
   waiting,
   warning,
 } from "../../../test/fixtures/examination/application.ts";
-import { AT } from "../../../test/fixtures/examination/healthy.ts";
+import { AT, healthyExamination } from "../../../test/fixtures/examination/healthy.ts";
 import { object, platformCastle } from "../../../test/fixtures/examination/platform.ts";
 import { diagnose } from "./diagnose.ts";
 
@@ -116,6 +116,20 @@ describe("claims", () => {
     expect(found).toMatchObject(only("unbound-claim", words));
     expect(found[0]?.symptoms).toEqual(["Deployment shop/web"]);
   });
+
+  test.each([{}, { storageClassName: "castle" }])(
+    "the fix for a claim with %j is the section storage",
+    (spec) => {
+      const input = {
+        manifests: [claim(spec), consumer()],
+        others: [],
+        at: AT,
+        examination: healthyExamination(),
+      };
+      const found = diagnose(input).find(({ disease }) => disease === "unbound-claim");
+      expect(found?.fix).toMatch(/^add storage: .* to castle\.yaml/);
+    },
+  );
 
   test("a claim that waits for its pod is not blamed for it", () => {
     expect(diagnoseObjects(...local, consumer("1 Insufficient cpu"))).toMatchObject(
