@@ -190,7 +190,7 @@ describe.skipIf(!canRunLab)("the alerts of a cluster", () => {
     const file = await castle.file("photos.json", { apiVersion: "v1", kind: "List", items });
     await castle.kubectl("-n", "notes", "create", "-f", file);
     await castle.kubectl("-n", "notes", "wait", "pvc/photos", "--for=jsonpath={.status.phase}=Bound");
-    await configure(NEVER, "");
+    await configure(NEVER, ", volumes: { include: [notes/data] }");
     await up();
     await runJob("unprotected");
     await expect

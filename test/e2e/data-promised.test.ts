@@ -25,10 +25,12 @@ describe.skipIf(!canRunLab)("the data of hostPath volumes without a node affinit
   };
   const listHolds = () =>
     castle.kubectl("get", "validatingadmissionpolicybindings", "-l=castle.dev/hold", "-o=name");
-  /** Sends the signal as soon as the restore has placed its hold. */
+  const isOverwriting = async () =>
+    (await castle.kubectl("get", "validatingadmissionpolicies", "-o=json")).includes("overwrites");
+  /** Sends the signal as soon as the restore has saved the claim, and has recorded the overwrite. */
   const interruptRestore = async (signal: "SIGKILL" | "SIGHUP") => {
     const command = castle.start(...RESTORE, "--yes");
-    await vi.waitUntil(listHolds, { ...EVENTUALLY, interval: 1 });
+    await vi.waitUntil(isOverwriting, { ...EVENTUALLY, interval: 1 });
     command.kill(signal);
     await command;
   };
