@@ -48,12 +48,18 @@ export function isChecked({ metadata: { annotations } }: PersistentVolumeClaim):
   return CHECKED in annotations || RESTORED in annotations;
 }
 
-export function wasRestoredFrom({ metadata }: PersistentVolumeClaim, snapshot: string): boolean {
-  return metadata.annotations[CHECKED]?.endsWith(` ${snapshot}`) === true;
+function readMark({ metadata }: PersistentVolumeClaim) {
+  const [disk, snapshot] = (metadata.annotations[CHECKED] ?? "").split(" ");
+  return { disk, snapshot };
+}
+
+/** On any disk, so the claim may have lost that data since. */
+export function wasRestoredFrom(claim: PersistentVolumeClaim, snapshot: string): boolean {
+  return readMark(claim).snapshot === snapshot;
 }
 
 /** The snapshot that castle has restored to the claim on this disk. */
-export function findRestoredSnapshot({ metadata }: PersistentVolumeClaim, disk: string): string | undefined {
-  const [marked, snapshot] = (metadata.annotations[CHECKED] ?? "").split(" ");
-  return marked === disk ? snapshot : undefined;
+export function findRestoredSnapshot(claim: PersistentVolumeClaim, disk: string): string | undefined {
+  const mark = readMark(claim);
+  return mark.disk === disk ? mark.snapshot : undefined;
 }
