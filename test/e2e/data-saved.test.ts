@@ -1,4 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { z } from "zod";
+import { RESTIC_IMAGE } from "../../src/manifests/platform/storage/images.ts";
+import { volumePath } from "../../src/manifests/platform/storage/layout.ts";
 import { CastleCommand } from "./castle-command.ts";
 import { Counter } from "./data/counter.ts";
 import { stopAfterFailure } from "./one-castle.ts";
@@ -9,6 +12,9 @@ const WORKER = "t-saved-worker-1";
 const REPLACE = ["replace", WORKER, "--yes"];
 const REBUILD = ["rebuild", "--yes"];
 const DOWN = ["down", "--yes"];
+const savedShape = z.object({
+  plan: z.object({ saved: z.array(z.object({ undo: z.string().optional() })) }),
+});
 
 describe.skipIf(!canRunLab)("without a backup section or a backup, every acknowledged write", () => {
   let castle: CastleCommand;
@@ -52,4 +58,50 @@ bootstrap: [{ manifests: ["@${await counter.define(WORKER)}"] }]
     for (const command of commands) await castle.run(...command);
     expect((await counter.read(before)).lost).toEqual([]);
   });
+
+  it("survives in a folder that has lost its PersistentVolume", async () => {
+    const path = "/var/mnt/local-path/pvc-11111111-2222-3333-4444-555555555555_default_letters";
+    const manifest = await writeOnce("letters", { path });
+    await castle.kubectl("delete", "-f", manifest);
+    const { plan } = await castle.ask(savedShape, ...REPLACE);
+    const commands = plan.saved.flatMap(({ undo }) => undo ?? []);
+    expect(commands).toHaveLength(1);
+    await castle.run(...String(commands[0]).split(" ").slice(1), "--yes");
+    const restored = `${volumePath({ namespace: "default", name: "letters" })}/file`;
+    expect(await castle.talosctl("-n", WORKER, "read", restored)).toBe("letters");
+  });
+
+  it("is not wiped with the kubelet's container, to which a subPath leads", async () => {
+    await writeOnce("notes", { path: "/var/notes", subPath: "app" });
+    for (const command of [["backup"], REPLACE]) {
+      const { stdout, stderr } = await castle.try(...command);
+      expect(stdout + stderr).toMatch(/default\/notes.*in the kubelet's container/);
+    }
+    expect(await castle.kubectl("exec", "notes", "--", "cat", "/data/file")).toBe("notes");
+  });
+
+  /** Starts a pod that writes its name to a new `hostPath` volume. @returns the path of its manifest */
+  async function writeOnce(name: string, { path, subPath }: { path: string; subPath?: string }) {
+    const [accessModes, size] = [["ReadWriteOnce"], { storage: "1Gi" }];
+    const common = { accessModes, storageClassName: "by-hand" };
+    // The kubelet cannot create a folder below /var/mnt, but the container runtime does.
+    const hostPath = { path, type: subPath && "DirectoryOrCreate" };
+    const container = {
+      name,
+      image: RESTIC_IMAGE,
+      command: ["sh", "-ec", `printf ${name} >/data/file; exec sleep 3600`],
+      readinessProbe: { exec: { command: ["test", "-s", "/data/file"] }, periodSeconds: 1 },
+      volumeMounts: [{ name, mountPath: "/data", subPath }],
+    };
+    const volumes = [{ name, persistentVolumeClaim: { claimName: name } }];
+    const items = Object.entries({
+      Pod: { containers: [container], volumes, terminationGracePeriodSeconds: 1 },
+      PersistentVolumeClaim: { ...common, volumeName: name, resources: { requests: size } },
+      PersistentVolume: { ...common, capacity: size, hostPath },
+    }).map(([kind, spec]) => ({ apiVersion: "v1", kind, metadata: { name }, spec }));
+    const manifest = await castle.file(`${name}.json`, { apiVersion: "v1", kind: "List", items });
+    await castle.kubectl("apply", "-f", manifest);
+    await castle.kubectl("wait", "--for=condition=Ready", `pod/${name}`, "--timeout=120s");
+    return manifest;
+  }
 });

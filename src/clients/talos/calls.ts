@@ -126,6 +126,10 @@ export interface FileResponse extends NodeResponse {
   readonly relativeName: string;
   /** Seconds since 1970. */
   readonly modified: string;
+  readonly size: string;
+  readonly isDir: boolean;
+  /** The target of a symbolic link. */
+  readonly link: string;
   readonly error: string;
 }
 
@@ -137,6 +141,8 @@ interface ImagePullRequest {
 export interface MountsResponse extends NodeResponse {
   /** Bytes. */
   readonly stats: readonly {
+    /** The device, or what the driver shows instead, such as SERVER:/SHARE. */
+    readonly filesystem: string;
     readonly size: string;
     readonly available: string;
     readonly mountedOn: string;
@@ -289,7 +295,7 @@ export const calls = {
   etcdSnapshot: method<Nothing, Chunk>("machine", "EtcdSnapshot"),
   events: method<EventsRequest, WireEvent>("machine", "Events"),
   kubeconfig: method<Nothing, Chunk>("machine", "Kubeconfig"),
-  list: method<{ readonly root: string }, FileResponse>("machine", "List"),
+  list: method<{ readonly root: string; readonly recurse?: boolean }, FileResponse>("machine", "List"),
   logs: method<LogsRequest, Chunk>("machine", "Logs"),
   read: method<{ readonly path: string }, Chunk>("machine", "Read"),
 

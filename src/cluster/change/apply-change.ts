@@ -10,6 +10,7 @@ import { checkScheduleAccess, confirmScheduleEarly, updateScheduleAfter } from "
 import type { ChangePlan } from "./change-plan.ts";
 import type { Change, Reviewed } from "./change.ts";
 import { assertClaimsRestored, createRecovery } from "./claim-recovery.ts";
+import { hasOnlyKnownData } from "./examine-folders.ts";
 import { type ChangeReview, reviewPlan } from "./review.ts";
 import { createSaves } from "./run-saves.ts";
 import { withSavedSecrets } from "./secrets.ts";
@@ -49,7 +50,8 @@ export async function applyChange<P extends ChangePlan, T>(
   if (change.urgency?.limits === undefined && hasEffect(effects, "shut-down")) {
     const { nodes, backup } = run.castle;
     const isTotal = selectAffected(nodes, effects, "shut-down").length === nodes.length;
-    await recordVolumes(run, isTotal ? backup.volumes : undefined);
+    const isComplete = isTotal && (await hasOnlyKnownData(run));
+    await recordVolumes(run, isComplete ? backup.volumes : undefined);
   }
   if (agreed.plan.savesLater !== true) await run.save();
   if (hasEffect(effects, "delete-etcd")) await recordWipe(run);

@@ -17,6 +17,7 @@ export const changePlan = z
         volume: optional,
         name: optional,
         folder: optional,
+        except: z.array(z.string()).readonly().optional(),
         snapshot: optional,
         taken: optional,
         backup: optional,
@@ -36,7 +37,9 @@ export const changePlan = z
           snapshot: z.string(),
           taken: z.string(),
           backup: z.string(),
-          undo: optional.describe("For an overwritten claim: the command that brings this data back"),
+          undo: optional.describe(
+            "For an overwritten claim or an orphaned folder: the command that brings this data back",
+          ),
         }),
       )
       .optional()

@@ -1,7 +1,8 @@
-import type { Effect, SavedVolume } from "../infrastructure/effects.ts";
+import type { Effect, OrphanedFolder, SavedVolume } from "../infrastructure/effects.ts";
 import type { HostFolder } from "../volumes/host-folders.ts";
 import type { LocatedVolume } from "../volumes/locations.ts";
 import type { ChangePlan } from "./change-plan.ts";
+import type { KeptFolders } from "./examine-folders.ts";
 import type { Losses } from "./losses.ts";
 import type { Obstacle, Unsaved } from "./not-saved.ts";
 import type { SystemDiskState } from "./system-disks.ts";
@@ -11,9 +12,10 @@ export interface DoomedData {
   readonly plan: ChangePlan;
   /** The nodes that lose their system disks. */
   readonly erased: readonly string[];
+  readonly kept: KeptFolders;
   readonly lost: readonly LocatedVolume[];
   readonly overwritten: readonly string[];
-  /** The PersistentVolumes that a restore leaves without their claims. No later plan would see their data. */
+  /** The PersistentVolumes that a restore leaves without their claims. */
   readonly orphaned: readonly string[];
   readonly folders: readonly HostFolder[];
   /** The Kubernetes API has not listed `lost`. */
@@ -27,22 +29,24 @@ export interface SaveFindings {
   /** Those that an interrupted command has saved, and that no pod has used since. */
   readonly saved: readonly SavedVolume[];
   readonly unsaved: readonly Unsaved[];
+  /** The orphaned folders that castle can save. */
+  readonly orphans?: readonly OrphanedFolder[];
 }
 
 export const NOTHING_TO_SAVE: SaveFindings = { readable: [], saved: [], unsaved: [] };
 
-/** Undefined if the plan destroys no data, or only what the owner deletes by name. */
+/** Undefined if the plan can destroy no data, or only what the owner deletes by name. */
 export function listDoomedData(plan: ChangePlan, losses: Losses): DoomedData | undefined {
   if (plan.deletesVolumes === true) return undefined;
-  const { erased, volumes: lost } = losses;
+  const { erased, kept, volumes: lost } = losses;
   const overwritten = plan.effects.flatMap(nameOverwritten);
   const folders = losses.folders.filter(({ isExcluded }) => !isExcluded);
   const isRecalled = erased.length > 0 && losses.effects.some(({ kind }) => kind === "lose-unknown-volumes");
   const orphaned = [...plan.effects, ...losses.effects].flatMap((one) =>
     one.kind === "orphan-volume" ? (one.volume ?? []) : [],
   );
-  if ([lost, overwritten, orphaned, folders].flat().length === 0 && !isRecalled) return undefined;
-  return { plan, erased, lost, overwritten, orphaned, folders, isRecalled, problem: losses.problem };
+  if ([erased, lost, overwritten, orphaned].flat().length === 0) return undefined;
+  return { plan, erased, kept, lost, overwritten, orphaned, folders, isRecalled, problem: losses.problem };
 }
 
 function nameOverwritten(effect: Effect): readonly string[] {

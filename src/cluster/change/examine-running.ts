@@ -22,8 +22,15 @@ import { hasEffect, type SavedVolume } from "../infrastructure/effects.ts";
 import { listAllVolumes } from "../volumes/foreign.ts";
 import type { HostFolder } from "../volumes/host-folders.ts";
 import { isLonghorn, type LocatedVolume, locateVolumes } from "../volumes/locations.ts";
-import { type DoomedData, explainSilence, listHolders, type SaveFindings } from "./doomed-data.ts";
-import type { Obstacle, Unsaved } from "./not-saved.ts";
+import {
+  type DoomedData,
+  explainSilence,
+  listHolders,
+  NOTHING_TO_SAVE,
+  type SaveFindings,
+} from "./doomed-data.ts";
+import { examineFolders } from "./examine-folders.ts";
+import { describeUnready, type Obstacle, type Unsaved } from "./not-saved.ts";
 import { readSystemDisks, type SystemDiskState } from "./system-disks.ts";
 
 interface Survey extends Awaited<ReturnType<typeof readCluster>> {
@@ -41,6 +48,21 @@ export async function examineRunning(
   doomed: DoomedData,
 ): Promise<SaveFindings | undefined> {
   if (doomed.isRecalled) return undefined;
+  const [volumes, folders] = await Promise.all([
+    examineVolumes(context, run, doomed),
+    examineFolders(run, doomed.kept),
+  ]);
+  if (volumes === undefined || folders === undefined) return undefined;
+  return { ...volumes, orphans: folders.orphans, unsaved: [...volumes.unsaved, ...folders.unsaved] };
+}
+
+async function examineVolumes(
+  context: CastleContext,
+  run: CastleRun,
+  doomed: DoomedData,
+): Promise<SaveFindings | undefined> {
+  if ([doomed.lost, doomed.overwritten, doomed.orphaned, doomed.folders].flat().length === 0)
+    return NOTHING_TO_SAVE;
   const selection = run.castle.backup.volumes;
   const names = [...doomed.lost.map(({ claim }) => claim), ...doomed.overwritten];
   const read = await queryRunningCluster(run, (api, signal) => readCluster(api, names, signal)).catch(
@@ -48,19 +70,13 @@ export async function examineRunning(
   );
   if (read === undefined) return undefined;
   const survey = { ...read, doomed, selection, disks: await readSystemDisks(context, run) };
-  const overwritten = doomed.overwritten
+  const orphaned = survey.claims.flatMap(({ name, claim }) => (doomed.orphaned.includes(name) ? claim : []));
+  const replaced = [...new Set([...doomed.overwritten, ...orphaned])]
     .filter((claim) => doomed.lost.every((one) => one.claim !== claim))
     .flatMap((claim) => locateOverwritten(survey, run, claim));
-  const verdicts = [...doomed.lost, ...overwritten].map((one) => ({ ...one, verdict: judge(survey, one) }));
-  // Their data stays on the nodes, so one that cannot be read does not stop a restore.
-  const orphans = survey.located.filter(
-    (one) =>
-      doomed.orphaned.includes(one.volume ?? "") &&
-      verdicts.every(({ claim }) => claim !== one.claim) &&
-      judge(survey, one) === "readable",
-  );
+  const verdicts = [...doomed.lost, ...replaced].map((one) => ({ ...one, verdict: judge(survey, one) }));
   return {
-    readable: [...verdicts.filter(({ verdict }) => verdict === "readable"), ...orphans],
+    readable: verdicts.filter(({ verdict }) => verdict === "readable"),
     saved: verdicts.flatMap(({ verdict }) =>
       typeof verdict === "object" && "claim" in verdict ? verdict : [],
     ),
@@ -198,12 +214,7 @@ function findUnready(
   const unready = holders.filter((node) => !ready.includes(node) || disks.get(node) === "off");
   const isReplicated = copies.some((group) => group.length > 1);
   if (unready.length === 0 || (isReplicated && unready.length < holders.length)) return undefined;
-  return (
-    explainSilence(unready, disks) ?? {
-      reason: `${unready.join(", ")} ${unready.length === 1 ? "is" : "are"} not Ready`,
-      hint: "bring the node back; castle doctor shows what is wrong with it",
-    }
-  );
+  return explainSilence(unready, disks) ?? describeUnready(unready);
 }
 
 function judgeFolder({ doomed, disks }: Survey, { workload, node, path }: HostFolder): Unsaved[] {

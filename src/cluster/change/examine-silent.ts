@@ -18,6 +18,7 @@ import {
   NOTHING_TO_SAVE,
   type SaveFindings,
 } from "./doomed-data.ts";
+import { searchNodes, toUnsavedFolder } from "./examine-folders.ts";
 import type { Obstacle, Unsaved } from "./not-saved.ts";
 import { readSystemDisks, type SystemDiskState } from "./system-disks.ts";
 import { readRecordedState } from "./volume-record.ts";
@@ -81,7 +82,12 @@ async function findLost(
     reason: doomed.problem?.replace(/^The/, "the") ?? NO_API,
     hint: "bring the API back: castle doctor shows what is wrong. If etcd is lost, castle restore reverts it to a backup, and keeps the volumes",
   };
-  return names.map((name) => ({ ...obstacle, name }));
+  const folders = run && exact && (await searchNodes(run, doomed.kept, { volumes: exact }));
+  return [
+    ...names.map((name) => ({ ...obstacle, name })),
+    ...(folders?.orphans ?? []).map((orphan) => toUnsavedFolder(orphan, obstacle)),
+    ...(folders?.unsaved ?? []),
+  ];
 }
 
 /** A data disk and a file server keep their data without a machine. */

@@ -18,6 +18,7 @@ import {
 import { type HostFolder, listHostFolders } from "../volumes/host-folders.ts";
 import { DISK_PATH } from "../../manifests/platform/storage/layout.ts";
 import { type DiskLayout, listSurvivingMounts, losesKeys, readLayouts } from "./disk-layout.ts";
+import type { KeptFolders } from "./examine-folders.ts";
 import { isGoneWith, listEmptied } from "./lost-claims.ts";
 import type { ChangeReview } from "./review.ts";
 import { mergeVolumeLists, recallVolumes } from "./volume-record.ts";
@@ -33,6 +34,7 @@ export interface Losses extends ChangeReview, Pick<Erasure, "erased"> {
   /** The lost volumes of claims, except for those on castle's data disks. */
   readonly volumes: readonly LocatedVolume[];
   readonly folders: readonly HostFolder[];
+  readonly kept: KeptFolders;
   /** The claims whose volumes are newer than the backup that the plan restores. */
   readonly newer: readonly string[];
   /** Why the Kubernetes API has not listed the volumes. */
@@ -71,9 +73,10 @@ export async function findLosses(
   );
   const disks =
     run === undefined || deleted.length === 0 ? Promise.resolve([]) : findExtraDisks(run, deleted);
+  const keeping = mounts.then((known) => listKeptFolders(erased, known, gone));
   const [volumes, folders, orphans, locked, refusals] = await Promise.all([
     findLostVolumes(context, run, plan, { erased, mounts }),
-    findLostFolders(run, { erased, mounts }, gone),
+    keeping.then((kept) => findLostFolders(run, kept)),
     findOrphanedVolumes(context, run, plan),
     layouts.then((all) => findLockedVolumes(all, findLoss)),
     collectProblems(() => disks),
@@ -94,6 +97,7 @@ export async function findLosses(
     volumes: volumes.volumes,
     problem: volumes.problem,
     folders,
+    kept: await keeping,
     newer: orphans.newer,
     erased,
     refusals,
@@ -155,21 +159,27 @@ async function findLostVolumes(
 }
 
 /** A wipe leaves the user volumes below /var/mnt, and a data disk also outlives its machine. */
-async function findLostFolders(
-  run: CastleRun | undefined,
-  { erased, mounts }: Erasure,
+function listKeptFolders(
+  erased: readonly string[],
+  mounts: Awaited<Erasure["mounts"]>,
   deleted: readonly { readonly name: string }[],
-): Promise<readonly HostFolder[]> {
-  if (run === undefined || erased.length === 0) return [];
-  const { volumes } = run.castle.backup;
-  const query = queryRunningCluster(run, (api, signal) => listHostFolders(api, volumes, signal));
-  const [folders = [], kept] = await Promise.all([query.catch(ignoreFailure), mounts]);
+): KeptFolders {
   const listKept = (node: string) => [
     deleted.some(({ name }) => name === node) ? DISK_PATH : "/var/mnt",
-    ...(kept.get(node) ?? []),
+    ...(mounts.get(node) ?? []),
   ];
-  return folders.filter((folder) =>
-    erased.some((node) => node === (folder.node ?? node) && !isBelow(folder, listKept(node))),
+  return new Map(erased.map((node) => [node, listKept(node)]));
+}
+
+async function findLostFolders(
+  run: CastleRun | undefined,
+  kept: KeptFolders,
+): Promise<readonly HostFolder[]> {
+  if (run === undefined || kept.size === 0) return [];
+  const { volumes } = run.castle.backup;
+  const query = queryRunningCluster(run, (api, signal) => listHostFolders(api, volumes, signal));
+  return ((await query.catch(ignoreFailure)) ?? []).filter((folder) =>
+    [...kept].some(([node, paths]) => node === (folder.node ?? node) && !isBelow(folder, paths)),
   );
 }
 

@@ -1,5 +1,6 @@
 import type { HostContext } from "../context/context.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import type { OrphanedFolder } from "../infrastructure/effects.ts";
 
 /** Why data cannot be saved, and what would change that. */
 export interface Obstacle {
@@ -12,10 +13,18 @@ export interface Obstacle {
 export interface Unsaved extends Obstacle {
   /** A claim, a folder, or "any volume on NODE". */
   readonly name: string;
+  readonly orphan?: OrphanedFolder;
 }
 
 export function toObstacle({ message, hint = "fix the cause" }: CastleError): Obstacle {
   return { reason: `of this error: ${message}`, hint };
+}
+
+export function describeUnready(nodes: readonly string[]): Obstacle {
+  return {
+    reason: `${nodes.join(", ")} ${nodes.length === 1 ? "is" : "are"} not Ready`,
+    hint: "bring the node back; castle doctor shows what is wrong with it",
+  };
 }
 
 /** One sentence for each reason. */

@@ -6,14 +6,23 @@ import { resolveRecipients } from "../context/recipients.ts";
 import { getLab } from "../../spec/lab.ts";
 import { isCi } from "../../support/ci.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
-import { type Effect, hasEffect, isOverwritten } from "../infrastructure/effects.ts";
+import {
+  describeOrphanedFolder,
+  type Effect,
+  type OrphanedFolder,
+  findFolderSave,
+  hasEffect,
+  isOverwritten,
+} from "../infrastructure/effects.ts";
+import { nameOrphanedFolder } from "../volumes/orphaned-folders.ts";
 import type { ChangePlan } from "./change-plan.ts";
+import { toUnsavedFolder } from "./examine-folders.ts";
 import { examineRunning } from "./examine-running.ts";
 import { examineSilent } from "./examine-silent.ts";
 import type { Losses } from "./losses.ts";
-import { describeUnsaved, notSavedError, type Obstacle, toObstacle, type Unsaved } from "./not-saved.ts";
+import { describeUnsaved, notSavedError, type Obstacle, toObstacle } from "./not-saved.ts";
 import type { ChangeReview } from "./review.ts";
-import { listDoomedData, NOTHING_TO_SAVE } from "./doomed-data.ts";
+import { listDoomedData, NOTHING_TO_SAVE, type SaveFindings } from "./doomed-data.ts";
 
 export interface SavePlan extends ChangeReview {
   /** The claims that lose no write: the command saves them, or an interrupted one has. */
@@ -36,14 +45,19 @@ export async function planSaves(
       ? NOTHING_TO_SAVE
       : ((run && (await examineRunning(context, run, doomed))) ??
         (await examineSilent(context, run, doomed)));
-  const obstacle = run && found.readable.length > 0 ? await checkLocation(context, run) : undefined;
-  const readable = obstacle === undefined ? found.readable : [];
-  const unsaved = [
-    ...found.unsaved,
-    ...(obstacle ? found.readable.map(({ claim }): Unsaved => ({ ...obstacle, name: claim })) : []),
-  ];
+  const {
+    readable,
+    orphans = [],
+    unsaved,
+  } = run === undefined ? found : await excludeUnstorable(context, run, found);
   const isRefused = unsaved.length > 0 && context.acceptsDataLoss !== true;
-  const effects = readable.map(({ claim, volume }): Effect => ({ kind: "save-volume", claim, volume }));
+  const effects = [
+    ...readable.map(({ claim, volume }): Effect => ({ kind: "save-volume", claim, volume })),
+    ...orphans.map((one): Effect => ({ kind: "save-folder", ...one, claim: nameOrphanedFolder(one) })),
+    ...unsaved.flatMap(({ orphan }): Effect[] =>
+      orphan === undefined ? [] : [{ kind: "lose-folder", node: orphan.node, folder: orphan.folder }],
+    ),
+  ];
   const claims = readable.map(({ claim }) => claim);
   const earlier = plan.earlierSaves ?? [];
   return {
@@ -59,25 +73,53 @@ export async function planSaves(
         ({ claim, backup }) =>
           `The data of ${claim} from before the interrupted restore is kept in ${backup}.`,
       ),
-      ...describeSaves(context, claims, plan.effects),
+      ...describeSaves(context, claims, orphans, plan.effects),
       ...(isRefused ? [] : describeUnsaved(unsaved).map((sentence) => `${sentence}.`)),
     ],
   };
 }
 
-/** Whether the owner gets older data in its place, and not this data back. */
+/** Whether this data returns only on request, because the owner gets older data in its place, or it has no claim. */
 export function isReplacing(effects: readonly Effect[], claim: string): boolean {
-  return hasEffect(effects, "restore-etcd") || isOverwritten(effects, claim);
+  return (
+    hasEffect(effects, "restore-etcd") ||
+    isOverwritten(effects, claim) ||
+    findFolderSave(effects, claim) !== undefined
+  );
+}
+
+/** What can be read is unsaved too, if the backup location cannot take it. */
+async function excludeUnstorable(
+  context: CastleContext,
+  run: CastleRun,
+  found: SaveFindings,
+): Promise<SaveFindings> {
+  const { readable, orphans = [], saved, unsaved } = found;
+  const obstacle = readable.length + orphans.length > 0 ? await checkLocation(context, run) : undefined;
+  if (obstacle === undefined) return found;
+  return {
+    readable: [],
+    saved,
+    unsaved: [
+      ...unsaved,
+      ...readable.map(({ claim }) => ({ ...obstacle, name: claim })),
+      ...orphans.map((orphan) => toUnsavedFolder(orphan, obstacle)),
+    ],
+  };
 }
 
 function describeSaves(
   { acceptsDataLoss }: CastleContext,
   claims: readonly string[],
+  orphans: readonly OrphanedFolder[],
   effects: readonly Effect[],
 ): readonly string[] {
-  if (claims.length === 0) return [];
-  const replaced = claims.filter((claim) => isReplacing(effects, claim));
-  const returning = claims.filter((claim) => !replaced.includes(claim));
+  if (claims.length + orphans.length === 0) return [];
+  const returning = claims.filter((claim) => !isReplacing(effects, claim));
+  const replaced = [
+    ...claims.filter((claim) => !returning.includes(claim)),
+    ...orphans.map(describeOrphanedFolder),
+  ];
   const when = hasEffect(effects, "reconcile") ? "" : " at the next castle up,";
   const otherwise =
     acceptsDataLoss === true

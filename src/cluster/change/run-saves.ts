@@ -1,8 +1,16 @@
+import { formatClaim } from "../../manifests/platform/storage/layout.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import { quoteForShell } from "../../support/quote.ts";
 import type { CastleContext } from "../context/context.ts";
-import { type Effect, findRestore, hasEffect, type SavedVolume } from "../infrastructure/effects.ts";
+import {
+  type Effect,
+  findFolderSave,
+  findRestore,
+  hasEffect,
+  type SavedVolume,
+} from "../infrastructure/effects.ts";
 import type { DrainingRun } from "../node/drain/draining-run.ts";
+import { findFormerClaim } from "../volumes/orphaned-folders.ts";
 import { describeBackupAges } from "./backup-ages.ts";
 import { isReplacing } from "./plan-saves.ts";
 import type { ChangeReview } from "./review.ts";
@@ -48,7 +56,7 @@ export function createSaves(
   // A repeated restore may also save what its first run has written.
   const addUndo = (one: SavedVolume): SavedVolume =>
     one === saved.find(({ claim }) => claim === one.claim) && isReplacing(effects, one.claim)
-      ? { ...one, undo: `castle volumes restore ${one.claim} --from ${quoteForShell(one.backup)}` }
+      ? { ...one, undo: formatUndoCommand(one, effects) }
       : one;
 
   /** The plan has promised every write of these claims. */
@@ -79,13 +87,15 @@ export function createSaves(
   /** @returns the effects that it has added */
   const save = async (review: ChangeReview): Promise<readonly Effect[]> => {
     const before = new Set(effects);
-    const all = review.effects.flatMap((one) => (one.kind === "save-volume" ? one.claim : []));
+    const all = review.effects.flatMap((one) =>
+      one.kind === "save-volume" || one.kind === "save-folder" ? one.claim : [],
+    );
     saved.push(...(review.saved ?? []));
     const failed: string[] = [];
     for (const isReplaced of [true, false]) {
       const claims = all.filter((claim) => isReplacing(effects, claim) === isReplaced);
       if (claims.length === 0) continue;
-      const result = await saveVolumes(context, run, { claims, isReplaced, stopped });
+      const result = await saveVolumes(context, run, { claims, isReplaced, stopped, effects });
       saved.push(...result.saved);
       failed.push(...result.failed);
       if (!isReplaced) claims.forEach(addReturn);
@@ -105,4 +115,10 @@ export function createSaves(
   };
 
   return { save, saved, stopped, releaseReplaced, releaseAfter };
+}
+
+function formatUndoCommand({ claim, backup }: SavedVolume, effects: readonly Effect[]): string {
+  const former = findFormerClaim(findFolderSave(effects, claim)?.folder ?? "");
+  const target = former === undefined ? "" : ` --as ${formatClaim(former)}`;
+  return `castle volumes restore ${claim} --from ${quoteForShell(backup)}${target}`;
 }

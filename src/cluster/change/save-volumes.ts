@@ -10,8 +10,9 @@ import { listRecoveries } from "../backup/volumes/holds.ts";
 import { addStoredAccess } from "../context/backups.ts";
 import type { CastleContext } from "../context/context.ts";
 import { withApiRetry, withClusterApi } from "../infrastructure/cluster-access.ts";
-import type { SavedVolume } from "../infrastructure/effects.ts";
+import { type Effect, findFolderSave, type SavedVolume } from "../infrastructure/effects.ts";
 import type { DrainingRun } from "../node/drain/draining-run.ts";
+import { toUnsavedFolder } from "./examine-folders.ts";
 import { describeUnsaved, notSavedError, toObstacle } from "./not-saved.ts";
 import type { StoppedClaims } from "./stopped-claims.ts";
 import { takeBackup } from "./take-backup.ts";
@@ -20,6 +21,7 @@ interface Save {
   readonly claims: readonly string[];
   readonly isReplaced: boolean;
   readonly stopped: StoppedClaims;
+  readonly effects: readonly Effect[];
 }
 
 const STEP = { id: "save", title: "Volumes saved" };
@@ -36,7 +38,10 @@ export async function saveVolumes(
 ): Promise<{ readonly saved: readonly SavedVolume[]; readonly failed: readonly string[] }> {
   const failed: string[] = [];
   const giveUp = (claims: readonly string[], error: CastleError) => {
-    const unsaved = claims.map((name) => ({ ...toObstacle(error), name }));
+    const unsaved = claims.map((name) => {
+      const orphan = findFolderSave(save.effects, name);
+      return orphan ? toUnsavedFolder(orphan, toObstacle(error)) : { ...toObstacle(error), name };
+    });
     if (context.acceptsDataLoss !== true) throw notSavedError(context, unsaved, error);
     for (const message of describeUnsaved(unsaved)) run.report({ type: "warning", message });
     failed.push(...claims);
@@ -60,7 +65,13 @@ async function takeSave(
   context: CastleContext,
   run: DrainingRun,
   api: KubernetesApi,
-  { claims, isReplaced, stopped, giveUp }: Save & { giveUp: (claims: string[], error: CastleError) => void },
+  {
+    claims,
+    isReplaced,
+    stopped,
+    effects,
+    giveUp,
+  }: Save & { giveUp: (claims: string[], error: CastleError) => void },
 ) {
   const { castle, signal, store } = run;
   const report = asSubsteps(STEP.id, run.report);
@@ -74,13 +85,17 @@ async function takeSave(
     claims: claims.map((claim) => ({
       claim,
       definition: definitions.find((one) => nameSaved(one) === claim),
+      orphan: findFolderSave(effects, claim),
       isWaiting: holds.some((hold) => formatClaim(hold.claim) === claim),
     })),
     stopPods: () => stopped.stop({ api, report, signal }, definitions),
     onFailure: (claim, error) => giveUp([claim], error),
   };
   const { include, ...rest } = castle.backup.volumes;
-  const backup = { ...castle.backup, volumes: { ...rest, include: [...include, ...claims] } };
+  const backup = {
+    ...castle.backup,
+    volumes: { ...rest, include: [...include, ...definitions.map(nameSaved)] },
+  };
   const selecting = { ...run, report, castle: { ...castle, backup } };
   const { storage, name, taken, volumes } = await takeBackup(
     await addStoredAccess(context, store),

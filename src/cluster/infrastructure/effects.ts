@@ -69,9 +69,23 @@ export interface RestoreEffect {
   readonly isSaved?: true;
 }
 
+/** A folder of a node that has files, and that no volume or workload uses. */
+export interface OrphanedFolder {
+  readonly node: string;
+  readonly folder: string;
+  /** The names of its subfolders, if only the files beside those are meant. */
+  readonly except?: readonly string[];
+}
+
+/** The folder goes to a pinned backup, which lists it as `claim`. */
+export interface FolderSaveEffect extends OrphanedFolder {
+  readonly kind: "save-folder";
+  readonly claim: string;
+}
+
 /** A snapshot that a command took before it destroyed the claim's volume. */
 export interface SavedVolume extends Pick<RestoreEffect, "claim" | "snapshot" | "taken" | "backup"> {
-  /** For an overwritten claim: the command that brings this data back. */
+  /** For an overwritten claim or an orphaned folder: the command that brings this data back. */
   readonly undo?: string;
 }
 
@@ -97,8 +111,9 @@ export type Effect =
   | { readonly kind: "replace-value"; readonly name: string }
   /** `name` is a job, a rule, or the like, which the hypervisor deletes with the machine, and the next one does not get. */
   | { readonly kind: "lose-membership"; readonly node: string; readonly name: string }
-  /** `name` is the workload that has this `hostPath` folder. Its node may be unknown. */
-  | { readonly kind: "lose-folder"; readonly name: string; readonly folder: string; readonly node?: string }
+  /** `name` is the workload that has this `hostPath` folder, if any has. Its node may be unknown. */
+  | { readonly kind: "lose-folder"; readonly name?: string; readonly folder: string; readonly node?: string }
+  | FolderSaveEffect
   | RestoreEffect
   | { readonly kind: "lose-user-volume"; readonly node: string; readonly volume: string }
   | {
@@ -208,6 +223,10 @@ export function findRestore(effects: readonly Effect[], claim: string): RestoreE
   return effects.find((one): one is RestoreEffect => one.kind === "restore-volume" && one.claim === claim);
 }
 
+export function findFolderSave(effects: readonly Effect[], claim: string): FolderSaveEffect | undefined {
+  return effects.find((one): one is FolderSaveEffect => one.kind === "save-folder" && one.claim === claim);
+}
+
 /** Whether the plan replaces all data of the claim. */
 export function isOverwritten(effects: readonly Effect[], claim: string): boolean {
   return effects.some(
@@ -245,13 +264,15 @@ export function describeEffects(effects: readonly Effect[]): readonly string[] {
 
 function splitEffect(effect: Effect): readonly [action: string, ...objects: string[]] {
   if (effect.kind === "restore-volume") return [describeRestore(effect), effect.claim];
+  if (effect.kind === "save-folder")
+    return ["first back up these folders, which have no claim:", describeOrphanedFolder(effect)];
   if ("claim" in effect) {
     const part = effect.folder === undefined ? "" : ` (only its folder ${effect.folder})`;
     return [VOLUME_ACTIONS[effect.kind], nameVolume(effect) + part];
   }
   if (effect.kind === "replace-value") return ["replace the stored value of", effect.name];
   if (effect.kind === "lose-folder")
-    return ["lose these folders, which have no claim:", `${effect.folder} (${effect.name})`];
+    return ["lose these folders, which have no claim:", `${effect.folder} (${effect.name ?? effect.node})`];
   if (!("node" in effect)) return [CLUSTER_ACTIONS[effect.kind]];
   const { node } = effect;
   if ("disk" in effect) {
@@ -272,6 +293,10 @@ function describeRestore({ taken, ifEmpty, deferred, origin, isSaved }: RestoreE
   return `${deferred ? "let castle up restore" : "restore"} ${backup} to these volumes${ifEmpty ? " if they are empty" : ""}:`;
 }
 
+export function describeOrphanedFolder({ node, folder, except }: OrphanedFolder): string {
+  return `${folder} on ${node}${except === undefined ? "" : " (without its subfolders)"}`;
+}
+
 /** For example "pvc-1 (blog/data)". */
 export function nameVolume({ claim, volume }: { claim: string; volume?: string | undefined }): string {
   return volume === undefined ? claim : `${volume} (${claim})`;
@@ -288,11 +313,19 @@ export interface ShownPlan {
   readonly variables?: readonly string[] | undefined;
 }
 
-export function formatUndo({ saved = [] }: ShownPlan): readonly string[] {
-  const commands = saved.flatMap(({ undo }) => (undo === undefined ? [] : `  ${undo}`));
-  return commands.length === 0
-    ? []
-    : ["The former data is kept in a pinned backup. To get it back:", ...commands];
+export function formatUndo({ effects, saved = [] }: ShownPlan): readonly string[] {
+  const overwritten = saved.flatMap(({ claim, undo }) =>
+    undo === undefined || findFolderSave(effects, claim) !== undefined ? [] : `  ${undo}`,
+  );
+  const orphaned = saved.flatMap(({ claim, undo }) => {
+    const orphan = findFolderSave(effects, claim);
+    return orphan === undefined
+      ? []
+      : [`No claim used ${describeOrphanedFolder(orphan)}. If you need its files:`, `  ${undo}`];
+  });
+  const heading =
+    overwritten.length === 0 ? [] : ["The former data is kept in a pinned backup. To get it back:"];
+  return [...heading, ...overwritten, ...orphaned];
 }
 
 export function formatShownPlan({ effects, refusals, notes }: ShownPlan): readonly string[] {

@@ -20,6 +20,7 @@ import type { VolumeSelection } from "../../spec/castle.ts";
 import { matchesPattern } from "../../support/pattern.ts";
 import { findFolder, listAllVolumes } from "./foreign.ts";
 import { HOSTNAME } from "./persistent-volumes.ts";
+import { SYSTEM_FOLDER } from "./system-folders.ts";
 
 export interface HostFolder {
   /** NAMESPACE/NAME of the Deployment, StatefulSet, CronJob, other owner, or pod. */
@@ -53,9 +54,8 @@ const Deployments = defineKind("apps/v1", "Deployment", templated);
 const StatefulSets = defineKind("apps/v1", "StatefulSet", templated);
 const CronJobs = defineKind("batch/v1", "CronJob", { spec: struct({ jobTemplate: struct(templated) }) });
 
-/** The folders of Talos, Kubernetes, and pod networks, and those in which storage systems keep their claims. */
-const SYSTEM_FOLDER =
-  /^\/var\/(?:run|lock|log|system|openebs|local\/(?:openebs|mayastor)|lib\/(?:kubelet|containerd|docker|etcd|cni|calico|cilium|longhorn|rook|linstor[^/]*))(?:\/|$)/;
+/** OpenEBS creates the folders of its claims in these. */
+const OPENEBS_FOLDER = /^\/var\/(?:local\/)?openebs(?:\/|$)/;
 const STORAGE_NAMESPACES = [STORAGE_NAMESPACE, "longhorn-system", "rook-ceph", "openebs", "mayastor"];
 /** Creates or deletes a claim's folder for a provisioner, such as helper-pod-create-pvc-UID. */
 const HELPER_POD = /(?:^|-)pvc-[\da-f]{8}-[\da-f]{4}-/;
@@ -99,6 +99,13 @@ export async function listHostFolders(
     .map(([, folder]) => folder);
 }
 
+/** The writable folders of DaemonSets and static pods, which hold the state of a node and not that of an application. */
+export async function listSystemMounts(api: Api, signal: AbortSignal) {
+  return (await list(api, Pods, { signal }))
+    .filter(({ metadata }) => isPerNode(metadata))
+    .flatMap(({ spec }) => listDataPaths(spec).map((path) => ({ node: spec.nodeName, path })));
+}
+
 async function listMounters(api: Api, signal: AbortSignal): Promise<readonly Mounter[]> {
   const [pods, deployments, statefulSets, cronJobs] = await Promise.all([
     list(api, Pods, { signal }),
@@ -120,9 +127,14 @@ async function listMounters(api: Api, signal: AbortSignal): Promise<readonly Mou
 }
 
 /** The owner of a static pod is its Node. */
-function isSystemPod({ name, labels, ownerReferences }: Metadata): boolean {
-  const isPerNode = ownerReferences.some(({ kind }) => kind === "DaemonSet" || kind === "Node");
-  return isPerNode || TEMPORARY_LABEL in labels || (ownerReferences.length === 0 && HELPER_POD.test(name));
+function isPerNode({ ownerReferences }: Metadata): boolean {
+  return ownerReferences.some(({ kind }) => kind === "DaemonSet" || kind === "Node");
+}
+
+function isSystemPod(metadata: Metadata): boolean {
+  const { name, labels, ownerReferences } = metadata;
+  const isHelper = ownerReferences.length === 0 && HELPER_POD.test(name);
+  return isPerNode(metadata) || TEMPORARY_LABEL in labels || isHelper;
 }
 
 /** @param scheduled the CronJobs, whose Jobs have their name and a number */
@@ -141,7 +153,8 @@ function listDataPaths(spec: MountingSpec): readonly string[] {
       if (source === undefined || readOnly || /Socket|Device/.test(source.type)) return [];
       return posix.resolve("/", source.path, subPath);
     })
-    .filter((path) => path.startsWith("/var/") && !path.endsWith(".sock") && !SYSTEM_FOLDER.test(path));
+    .filter((path) => path.startsWith("/var/") && !path.endsWith(".sock"))
+    .filter((path) => !SYSTEM_FOLDER.test(path) && !OPENEBS_FOLDER.test(path));
 }
 
 /** The values of the hostname label that the pods are limited to. Empty if they can run on other nodes too. */

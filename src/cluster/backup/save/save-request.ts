@@ -1,4 +1,5 @@
 import type { CastleError } from "../../../support/errors/castle-error.ts";
+import type { OrphanedFolder } from "../../infrastructure/effects.ts";
 import type { SavedClaim } from "../files/contents.ts";
 
 /** A backup that a command takes of the volumes that it is about to destroy. It has no other volumes. */
@@ -20,4 +21,6 @@ export interface ClaimToSave {
   readonly definition: SavedClaim | undefined;
   /** It waits for a backup's data. If its volume is empty, a snapshot of it must not take that backup's place. */
   readonly isWaiting: boolean;
+  /** Set if there is no such claim, and it is only the name of this folder in the backup. */
+  readonly orphan?: OrphanedFolder | undefined;
 }

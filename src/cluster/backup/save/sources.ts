@@ -11,7 +11,7 @@ import { runInMover } from "../../volumes/mover.ts";
 import { listPersistentVolumes, selectByClaim } from "../../volumes/persistent-volumes.ts";
 import type { HeldVolume, SavedClaim } from "../files/contents.ts";
 import { findRestoredSnapshot } from "../volumes/claims/checked-mark.ts";
-import { type Mounted, mountClaim, runOnVolume } from "../volumes/claims/mounts.ts";
+import { assertOutsideKubelet, type Mounted, mountClaim, runOnVolume } from "../volumes/claims/mounts.ts";
 import {
   type ClaimRun,
   findEarlier,
@@ -24,6 +24,7 @@ import { inspectContent } from "../volumes/claims/volume-content.ts";
 import { parseHeldClaim } from "../volumes/restore-plan.ts";
 import { takeSnapshot } from "../volumes/snapshot-volumes.ts";
 import { exposeChanges, flushWrites } from "./changed-files.ts";
+import { openOrphanedFolder } from "./orphaned-source.ts";
 import type { ClaimToSave } from "./save-request.ts";
 
 /** A volume that can be read before and after its pods have stopped. */
@@ -43,9 +44,10 @@ export interface Source {
  */
 export function openSource(
   run: ClaimRun,
-  { claim, definition, isWaiting }: ClaimToSave,
+  { claim, definition, isWaiting, orphan }: ClaimToSave,
   needsFiles: boolean,
 ): Promise<Source | undefined> {
+  if (orphan !== undefined) return openOrphanedFolder(run, claim, orphan);
   return definition === undefined || definition.place === "data-disk"
     ? openDiskFolder(run, claim)
     : openClaim(run, definition, { claim, isWaiting, needsFiles });
@@ -165,6 +167,7 @@ async function locateFolder(
     .toSorted((one, other) => Number(other === earlier) - Number(one === earlier));
   let empty: string | undefined;
   for (const node of candidates) {
+    await assertOutsideKubelet(pods, node, folder);
     const via = { pod: await pods.provideMover(node) };
     const found = await runInMover(api, {
       node,

@@ -187,3 +187,8 @@ function folderError(folder: string, cause: Error): CastleError {
     cause,
   });
 }
+
+/** Makes a path match only itself in an option such as `--exclude`. */
+export function escapePattern(path: string): string {
+  return path.replaceAll(/[*?[\\]/g, "\\$&");
+}

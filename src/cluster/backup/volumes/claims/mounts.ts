@@ -56,6 +56,8 @@ export async function mountClaim(pods: TemporaryPods, request: MountRequest): Pr
     if (pod !== undefined && !isBorrowed) await pods.delete(pod.metadata).catch(ignoreFailure);
   };
   const [mounts, folder] = [await listMounts(pods, node), findFolder(volume)];
+  if (!isWritable && folder !== undefined && "hostPath" in volume.spec)
+    await assertOutsideKubelet(pods, node, folder);
   const suffix = `/${volume.metadata.name}${volume.spec.csi === undefined ? "" : "/mount"}`;
   const isDirect = pod === undefined || "hostPath" in volume.spec;
   const path = isDirect
@@ -76,6 +78,25 @@ export async function mountClaim(pods: TemporaryPods, request: MountRequest): Pr
     mountPoint: folder === undefined ? undefined : findMountPoint(mounts, folder),
     user: users.map(findUser).find(Boolean),
   };
+}
+
+const KUBELET_ROOT = "/run/containerd/io.containerd.runtime.v2.task/system/kubelet/rootfs";
+const FIND_FILE = '[ ! -d "$1" ] || find "$1" ! -type d | head -n 1';
+
+/**
+ * The kubelet resolves a `subPath` in its own container, which has only some of the node's folders. With the `hostPath`
+ * /var/photos and the `subPath` app, a pod writes to that container's /var/photos/app, and the node's folder stays empty.
+ * @throws CastleError volume/not-mounted
+ */
+export async function assertOutsideKubelet(pods: TemporaryPods, node: string, folder: string): Promise<void> {
+  const { api, signal } = pods;
+  const via = { pod: await pods.provideMover(node) };
+  const args = [HOST + KUBELET_ROOT + folder];
+  if ((await runInMover(api, { node, via, script: FIND_FILE, args, signal })) === "") return;
+  throw new CastleError("volume/not-mounted", {
+    message: `Because of a subPath, its files are not in ${folder} on ${node} but in the kubelet's container, which loses them at its next restart (see "A hostPath volume with a subPath" in docs/tasks/troubleshooting.md)`,
+    hint: "move the files as described there",
+  });
 }
 
 /** OpenEBS' ZFS and LVM drivers mount a volume only once, unless its class has `shared`. */

@@ -5,7 +5,7 @@ import { runStep } from "../../../../support/journal/step.ts";
 import { formatBytes } from "../../../../support/format.ts";
 import { formatClaim, volumePath } from "../../../../manifests/platform/storage/layout.ts";
 import type { VolumeRepository } from "../repository.ts";
-import { runRestic } from "../restic.ts";
+import { escapePattern, runRestic } from "../restic.ts";
 import { parseHeldClaim } from "../restore-plan.ts";
 import { buildRestoreArguments } from "../restore-source.ts";
 import { isFileShare } from "../selection.ts";
@@ -216,7 +216,7 @@ export async function writeContent(
     folders.length === 0 ? "" : runOnVolume(access, mounted, PRELUDE + LIST_NESTED, folders);
   // Their copies would only be discarded.
   for (const folder of (await listKept()).split("\n").filter(Boolean))
-    excluded.push(`--exclude=/${original.name}${folder.slice(1).replaceAll(/[*?[\\]/g, "\\$&")}`);
+    excluded.push(`--exclude=/${original.name}${escapePattern(folder.slice(1))}`);
   const transfer = isDatabase
     ? {
         args: ["dump", "--no-lock", snapshot, `${volumePath(original)}/${BASE_BACKUP}`],

@@ -1,0 +1,88 @@
+/* Data on a node that Kubernetes does not know of, such as the folder of a claim that a restore of etcd has removed. */
+import { posix } from "node:path";
+import type { CallSettings, TalosClient } from "../../clients/talos/client.ts";
+import { hasNodeFiles, listNodeEntries } from "../../clients/talos/files.ts";
+import { type Claim, DISK_PATH, formatClaim, parseClaim } from "../../manifests/platform/storage/layout.ts";
+import { mapLimit } from "../../support/map-limit.ts";
+import { matchesPattern } from "../../support/pattern.ts";
+import { sha256 } from "../../support/sha256.ts";
+import type { OrphanedFolder } from "../infrastructure/effects.ts";
+import { isBelow } from "./locations.ts";
+import { SYSTEM_FOLDER } from "./system-folders.ts";
+
+/** What is accounted for on a node. */
+export interface KnownData {
+  readonly folders: readonly string[];
+  /** The PersistentVolumes that name no path. Their drivers use the name for a folder. */
+  readonly volumes: readonly string[];
+}
+
+interface Search {
+  readonly node: string;
+  readonly known: KnownData;
+  /** The entries of `backup.volumes.exclude`, of which the paths count. */
+  readonly exclude: readonly string[];
+}
+
+/** They belong to Talos, but applications have folders in them. */
+const ROOTS = new Set(["/var", "/var/lib", "/var/local", "/var/mnt"]);
+/** local-path-provisioner adds the claim: pvc-UID_NAMESPACE_NAME. */
+const PROVISIONED = /^(pvc-[\da-f-]{36})(?:_([^_]+)_([^_]+)$)?/;
+const LONGHORN_DISK = "longhorn-disk.cfg";
+const PARALLEL_READS = 8;
+
+/**
+ * Searches a node below /var for files outside the system's folders and the known ones. A folder is split only to leave
+ * out a known one, or to tell volumes apart. For example, the result is /var/media/music if /var/media/films has a
+ * claim, and otherwise /var/media.
+ * @throws CastleError talos/…
+ */
+export function searchOrphanedFolders(
+  client: Pick<TalosClient, "stream">,
+  { node, known, exclude }: Search,
+  settings: CallSettings,
+): Promise<readonly OrphanedFolder[]> {
+  const excluded = exclude.flatMap((entry) => (entry.startsWith("/") ? posix.resolve(entry) : []));
+  const skipped = [DISK_PATH, ...known.folders, ...excluded];
+  const isSkipped = (path: string) =>
+    SYSTEM_FOLDER.test(path) ||
+    isBelow({ path }, skipped) ||
+    excluded.some((pattern) => matchesPattern(path, pattern)) ||
+    known.volumes.includes(PROVISIONED.exec(posix.basename(path))?.[1] ?? "");
+  const isSplit = (folder: string, subfolders: readonly string[]) =>
+    ROOTS.has(folder) ||
+    skipped.some((path) => isBelow({ path }, [folder])) ||
+    subfolders.some((name) => PROVISIONED.test(name) || isSkipped(`${folder}/${name}`));
+
+  const search = async (folder: string): Promise<readonly OrphanedFolder[]> => {
+    if (isSkipped(folder)) return [];
+    const entries = await listNodeEntries(client, folder, settings);
+    if (entries.some(({ name }) => name === LONGHORN_DISK)) return [];
+    const subfolders = entries.flatMap(({ name, isFolder }) => (isFolder ? name : []));
+    const hasOwnFiles = entries.some(({ name, hasData }) => hasData && !isSkipped(`${folder}/${name}`));
+    if (!isSplit(folder, subfolders))
+      return hasOwnFiles || (subfolders.length > 0 && (await hasNodeFiles(client, folder, settings)))
+        ? [{ node, folder }]
+        : [];
+    const below = await mapLimit(subfolders, PARALLEL_READS, (name) => search(`${folder}/${name}`));
+    return [...(hasOwnFiles ? [{ node, folder, except: subfolders }] : []), ...below.flat()];
+  };
+  return search("/var");
+}
+
+/** The claim for which a provisioner has created the folder, if its name tells. */
+export function findFormerClaim(folder: string): Claim | undefined {
+  const [, , namespace, name] = PROVISIONED.exec(posix.basename(folder)) ?? [];
+  return namespace === undefined ? undefined : parseClaim(`${namespace}/${name}`);
+}
+
+/** The claim as which a backup lists the folder, such as default/photos-1a2b3c4d. The former one may have other data by now. */
+export function nameOrphanedFolder({ node, folder }: OrphanedFolder): string {
+  const { namespace = "default", name = posix.basename(folder) } = findFormerClaim(folder) ?? {};
+  const words =
+    name
+      .toLowerCase()
+      .slice(0, 40)
+      .match(/[a-z\d]+/g) ?? [];
+  return formatClaim({ namespace, name: [...words, sha256(`${node}:${folder}`).slice(0, 8)].join("-") });
+}
