@@ -39,7 +39,7 @@ export interface NodeEntry {
 
 /** Lists what is in a folder on a node. @throws CastleError talos/…, also if the list is incomplete */
 export async function listNodeEntries(
-  client: Pick<TalosClient, "stream">,
+  client: TalosClient,
   path: string,
   settings: CallSettings = {},
 ): Promise<readonly NodeEntry[]> {
@@ -51,7 +51,7 @@ export async function listNodeEntries(
 
 /** Whether there is a file that is not empty, at any depth. @throws CastleError talos/… */
 export async function hasNodeFiles(
-  client: Pick<TalosClient, "stream">,
+  client: TalosClient,
   path: string,
   settings: CallSettings = {},
 ): Promise<boolean> {
@@ -65,7 +65,7 @@ function hasData({ isDir, link, size }: FileResponse): boolean {
 }
 
 async function* walk(
-  client: Pick<TalosClient, "stream">,
+  client: TalosClient,
   request: { readonly root: string; readonly recurse?: boolean },
   settings: CallSettings,
 ): AsyncGenerator<FileResponse> {

@@ -1,6 +1,7 @@
 import { Nodes } from "../../clients/kubernetes/model/core.ts";
 import { isReady } from "../../clients/kubernetes/model/meta.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
+import { hasNodeFiles, listNodeEntries } from "../../clients/talos/files.ts";
 import { listDisklessMounts } from "../../clients/talos/free-space.ts";
 import { formatClaim } from "../../manifests/platform/storage/layout.ts";
 import type { CastleNode, VolumeSelection } from "../../spec/castle.ts";
@@ -12,7 +13,12 @@ import { queryRunningCluster, withClusterAccess } from "../infrastructure/cluste
 import { describeOrphanedFolder, type OrphanedFolder } from "../infrastructure/effects.ts";
 import { listHostFolders, listSystemMounts } from "../volumes/host-folders.ts";
 import { type LocatedVolume, locateVolumes } from "../volumes/locations.ts";
-import { findFormerClaim, type KnownData, searchOrphanedFolders } from "../volumes/orphaned-folders.ts";
+import {
+  findFormerClaim,
+  type KnownData,
+  type NodeFiles,
+  searchOrphanedFolders,
+} from "../volumes/orphaned-folders.ts";
 import { describeUnready, type Obstacle, toObstacle, type Unsaved } from "./not-saved.ts";
 
 /** By node, for those that lose their system disks: the folders that survive. */
@@ -103,8 +109,13 @@ async function searchNode(run: CastleRun, node: CastleNode, known: KnownData): P
       known: { ...known, folders: [...known.folders, ...shares] },
       exclude: selection.exclude ?? [],
     };
+    const settings = { deadline: CALL_TIMEOUT_MS, signal };
+    const files: NodeFiles = {
+      list: (folder) => listNodeEntries(client, folder, settings),
+      hasAny: (folder) => hasNodeFiles(client, folder, settings),
+    };
     try {
-      const orphans = await searchOrphanedFolders(client, search, { deadline: CALL_TIMEOUT_MS, signal });
+      const orphans = await searchOrphanedFolders(files, search);
       return { orphans: orphans.filter((orphan) => !wasExcluded(orphan, selection)), unsaved: [] };
     } catch (error) {
       if (!isFailure(error)) throw error;

@@ -54,8 +54,8 @@ const Deployments = defineKind("apps/v1", "Deployment", templated);
 const StatefulSets = defineKind("apps/v1", "StatefulSet", templated);
 const CronJobs = defineKind("batch/v1", "CronJob", { spec: struct({ jobTemplate: struct(templated) }) });
 
-/** OpenEBS creates the folders of its claims in these. */
-const OPENEBS_FOLDER = /^\/var\/(?:local\/)?openebs(?:\/|$)/;
+/** Storage systems create the folders of their claims in these. */
+const STORAGE_FOLDER = /^\/var\/(?:openebs|local\/openebs|lib\/longhorn)(?:\/|$)/;
 const STORAGE_NAMESPACES = [STORAGE_NAMESPACE, "longhorn-system", "rook-ceph", "openebs", "mayastor"];
 /** Creates or deletes a claim's folder for a provisioner, such as helper-pod-create-pvc-UID. */
 const HELPER_POD = /(?:^|-)pvc-[\da-f]{8}-[\da-f]{4}-/;
@@ -154,7 +154,7 @@ function listDataPaths(spec: MountingSpec): readonly string[] {
       return posix.resolve("/", source.path, subPath);
     })
     .filter((path) => path.startsWith("/var/") && !path.endsWith(".sock"))
-    .filter((path) => !SYSTEM_FOLDER.test(path) && !OPENEBS_FOLDER.test(path));
+    .filter((path) => !SYSTEM_FOLDER.test(path) && !STORAGE_FOLDER.test(path));
 }
 
 /** The values of the hostname label that the pods are limited to. Empty if they can run on other nodes too. */

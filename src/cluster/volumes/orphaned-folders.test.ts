@@ -1,9 +1,15 @@
 import { expect, it } from "vitest";
 import { parseClaim } from "../../manifests/platform/storage/layout.ts";
-import { nameOrphanedFolder, searchOrphanedFolders } from "./orphaned-folders.ts";
+import { nameOrphanedFolder, type NodeFiles, searchOrphanedFolders } from "./orphaned-folders.ts";
 
 const VOLUME = "pvc-11111111-2222-3333-4444-555555555555";
 const PHOTOS = `/var/mnt/local-path/${VOLUME}_family_photos`;
+const REPLICA = `/var/mnt/x/replicas/${VOLUME}-1a2b3c4d`;
+const LONGHORN = [
+  "/var/mnt/x/longhorn-disk.cfg",
+  "/var/lib/longhorn/engine-binaries/a",
+  `${REPLICA}/volume.meta`,
+];
 const TALOS = ["/var/lib/kubelet/pki/key", "/var/lib/etcd.snapshot", "/var/log/pods/a", "/var/mnt/castle/b"];
 
 /** A path that ends with a slash is an empty folder. */
@@ -11,16 +17,20 @@ async function search(
   paths: string[],
   { folders = [], volumes = [], exclude = [] }: Record<string, string[]>,
 ) {
-  async function* stream(_: unknown, { root, recurse }: { root: string; recurse?: boolean }) {
-    const below = [...TALOS, ...paths].filter((path) => path.startsWith(`${root}/`));
-    const names = below.map((path) => path.slice(root.length + 1));
-    for (const name of new Set(names.map((one) => (recurse ? one : one.replace(/\/.*/, "/"))))) {
-      const isDir = name.endsWith("/");
-      if (name !== "") yield { relativeName: name.replace(/\/$/, ""), isDir, size: "9", link: "", error: "" };
-    }
-  }
+  const listBelow = (folder: string) =>
+    [...TALOS, ...paths].flatMap((path) =>
+      path.startsWith(`${folder}/`) ? path.slice(folder.length + 1) : [],
+    );
+  const files: NodeFiles = {
+    list: async (folder) =>
+      [...new Set(listBelow(folder).map((path) => path.replace(/\/.*/, "/")))].filter(Boolean).map((name) => {
+        const isFolder = name.endsWith("/");
+        return { name: name.replace("/", ""), isFolder, hasData: !isFolder };
+      }),
+    hasAny: async (folder) => listBelow(folder).some((path) => /[^/]$/.test(path)),
+  };
   const request = { node: "w1", known: { folders, volumes }, exclude };
-  const found = await searchOrphanedFolders({ stream }, request, {});
+  const found = await searchOrphanedFolders(files, request);
   return found.map(({ folder, except }) => (except ? `${folder} without ${except.join()}` : folder));
 }
 
@@ -37,7 +47,8 @@ it.each<[string, string[], Record<string, string[]>, string[]]>([
   ["each folder of a provisioner", [`${PHOTOS}/a`], {}, [PHOTOS]],
   ["those of OpenEBS", [`/var/openebs/${VOLUME}/a`], {}, [`/var/openebs/${VOLUME}`]],
   ["no folder with the name of a driver's volume", [`/var/lib/csi/${VOLUME}/a`], { volumes: [VOLUME] }, []],
-  ["no disk of Longhorn", ["/var/mnt/x/longhorn-disk.cfg", "/var/mnt/x/replicas/a"], {}, []],
+  ["a replica of a volume that Longhorn has forgotten", LONGHORN, {}, [REPLICA]],
+  ["nothing else of Longhorn", LONGHORN, { volumes: [VOLUME] }, []],
   [
     "no excluded folder",
     ["/var/app/cache/a", "/var/app/data/b", "/var/scratch/1/c"],

@@ -1,7 +1,6 @@
 /* Data on a node that Kubernetes does not know of, such as the folder of a claim that a restore of etcd has removed. */
 import { posix } from "node:path";
-import type { CallSettings, TalosClient } from "../../clients/talos/client.ts";
-import { hasNodeFiles, listNodeEntries } from "../../clients/talos/files.ts";
+import type { NodeEntry } from "../../clients/talos/files.ts";
 import { type Claim, DISK_PATH, formatClaim, parseClaim } from "../../manifests/platform/storage/layout.ts";
 import { mapLimit } from "../../support/map-limit.ts";
 import { matchesPattern } from "../../support/pattern.ts";
@@ -17,6 +16,12 @@ export interface KnownData {
   readonly volumes: readonly string[];
 }
 
+export interface NodeFiles {
+  readonly list: (folder: string) => Promise<readonly NodeEntry[]>;
+  /** Whether the folder has a file at any depth. */
+  readonly hasAny: (folder: string) => Promise<boolean>;
+}
+
 interface Search {
   readonly node: string;
   readonly known: KnownData;
@@ -28,7 +33,7 @@ interface Search {
 const ROOTS = new Set(["/var", "/var/lib", "/var/local", "/var/mnt"]);
 /** local-path-provisioner adds the claim: pvc-UID_NAMESPACE_NAME. */
 const PROVISIONED = /^(pvc-[\da-f-]{36})(?:_([^_]+)_([^_]+)$)?/;
-const LONGHORN_DISK = "longhorn-disk.cfg";
+const LONGHORN = { defaultDisk: "/var/lib/longhorn", marker: "longhorn-disk.cfg" };
 const PARALLEL_READS = 8;
 
 /**
@@ -38,9 +43,8 @@ const PARALLEL_READS = 8;
  * @throws CastleError talos/…
  */
 export function searchOrphanedFolders(
-  client: Pick<TalosClient, "stream">,
+  files: NodeFiles,
   { node, known, exclude }: Search,
-  settings: CallSettings,
 ): Promise<readonly OrphanedFolder[]> {
   const excluded = exclude.flatMap((entry) => (entry.startsWith("/") ? posix.resolve(entry) : []));
   const skipped = [DISK_PATH, ...known.folders, ...excluded];
@@ -56,16 +60,22 @@ export function searchOrphanedFolders(
 
   const search = async (folder: string): Promise<readonly OrphanedFolder[]> => {
     if (isSkipped(folder)) return [];
-    const entries = await listNodeEntries(client, folder, settings);
-    if (entries.some(({ name }) => name === LONGHORN_DISK)) return [];
+    const entries = await files.list(folder);
     const subfolders = entries.flatMap(({ name, isFolder }) => (isFolder ? name : []));
+    if (folder === LONGHORN.defaultDisk || entries.some(({ name }) => name === LONGHORN.marker))
+      return subfolders.includes("replicas") ? searchReplicas(`${folder}/replicas`) : [];
     const hasOwnFiles = entries.some(({ name, hasData }) => hasData && !isSkipped(`${folder}/${name}`));
     if (!isSplit(folder, subfolders))
-      return hasOwnFiles || (subfolders.length > 0 && (await hasNodeFiles(client, folder, settings)))
-        ? [{ node, folder }]
-        : [];
+      return hasOwnFiles || (subfolders.length > 0 && (await files.hasAny(folder))) ? [{ node, folder }] : [];
     const below = await mapLimit(subfolders, PARALLEL_READS, (name) => search(`${folder}/${name}`));
     return [...(hasOwnFiles ? [{ node, folder, except: subfolders }] : []), ...below.flat()];
+  };
+  // A replica's folder is pvc-UID-SUFFIX. The rest of a Longhorn disk is programs, logs, and images.
+  const searchReplicas = async (folder: string) => {
+    const replicas = (await files.list(folder)).filter(
+      ({ name, isFolder }) => isFolder && PROVISIONED.test(name),
+    );
+    return (await mapLimit(replicas, PARALLEL_READS, ({ name }) => search(`${folder}/${name}`))).flat();
   };
   return search("/var");
 }
@@ -79,10 +89,7 @@ export function findFormerClaim(folder: string): Claim | undefined {
 /** The claim as which a backup lists the folder, such as default/photos-1a2b3c4d. The former one may have other data by now. */
 export function nameOrphanedFolder({ node, folder }: OrphanedFolder): string {
   const { namespace = "default", name = posix.basename(folder) } = findFormerClaim(folder) ?? {};
-  const words =
-    name
-      .toLowerCase()
-      .slice(0, 40)
-      .match(/[a-z\d]+/g) ?? [];
+  const start = name.toLowerCase().slice(0, 40);
+  const words = start.match(/[a-z\d]+/g) ?? [];
   return formatClaim({ namespace, name: [...words, sha256(`${node}:${folder}`).slice(0, 8)].join("-") });
 }
