@@ -2,7 +2,13 @@ import { copyFile, cp, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { vi } from "vitest";
 import { ensureDriversImage, ensureOperator } from "../../fixtures/data/images.ts";
-import { buildDatabase, buildFileApp, type FileApp, renderOperator } from "../../fixtures/data/workloads.ts";
+import {
+  buildDatabase,
+  buildFileApp,
+  type FileApp,
+  RECORDS,
+  renderOperator,
+} from "../../fixtures/data/workloads.ts";
 import { ensurePostgresImage } from "../../fixtures/postgres-image.ts";
 import { HandMadeCluster, joinObjects, MACHINES } from "../adopt/hand-made-cluster.ts";
 import { type CastleCommand, EVENTUALLY } from "../castle-command.ts";
@@ -65,6 +71,7 @@ export async function createAdoptedCluster(castle: CastleCommand): Promise<strin
   const { endpoint } = (await castle.lab()).descriptor.api;
   const output = await castle.run("adopt", "--talosconfig", cluster.talosconfig, "--endpoint", endpoint);
   await bootstrap(castle, files);
+  await excludeRecords(castle);
   return output;
 }
 
@@ -74,6 +81,7 @@ export async function createOwnCluster(castle: CastleCommand): Promise<void> {
   await castle.spec(
     "storage: { size: 2GiB }\nnodes: { controlPlanes: { count: 1 }, workers: { count: 2 } }\n",
   );
+  await excludeRecords(castle);
   await castle.run("lab", "up", "--install-tools");
   for (const image of images) await castle.run("lab", "load", image);
   const files = await writeManifests(castle, buildDatabase({ data: "castle" }));
@@ -85,6 +93,11 @@ export async function createOwnCluster(castle: CastleCommand): Promise<void> {
     ["bootstrap"],
     files.map((file) => ({ manifests: [`@${file}`] })),
   );
+}
+
+/** The applications note their starts in a `hostPath` folder, which would otherwise stop every wipe. */
+function excludeRecords(castle: CastleCommand): Promise<void> {
+  return castle.editSpec(["backup", "volumes", "exclude"], [RECORDS]);
 }
 
 export async function writeManifests(castle: CastleCommand, objects: readonly object[]): Promise<string[]> {

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { documents } from "../../../src/cli/documents.ts";
 import type { CastleCommand } from "../../e2e/castle-command.ts";
+import { RECORDS } from "../../fixtures/data/workloads.ts";
 import { Applications } from "../../e2e/data/applications.ts";
 import { createAdoptedCluster, FILE_APPS } from "../../e2e/data/clusters.ts";
 import { startS3Server } from "../../fixtures/s3-server.ts";
@@ -10,7 +11,7 @@ import type { SharedCluster } from "../shared-cluster.ts";
 
 export const NAMES = FILE_APPS.map(({ name }) => name);
 export const FILE_CLAIMS = NAMES.map((name) => `apps/${name}`);
-export const EVERYTHING = { include: ["*/*"] };
+export const EVERYTHING = { include: ["*/*"], exclude: [RECORDS] };
 export const BUCKET = "s3://backups/data";
 export const RESTORE = ["restore", "newest", "--yes"];
 /** What `castle adopt` printed. */
