@@ -59,16 +59,19 @@ bootstrap: [{ manifests: ["@${await counter.define(WORKER)}"] }]
     expect((await counter.read(before)).lost).toEqual([]);
   });
 
-  it("survives in a folder that has lost its PersistentVolume", async () => {
-    const path = "/var/mnt/local-path/pvc-11111111-2222-3333-4444-555555555555_default_letters";
-    const manifest = await writeOnce("letters", { path });
-    await castle.kubectl("delete", "-f", manifest);
+  it("survives in a folder that has lost its PersistentVolume, and in a file beside that folder", async () => {
+    const parent = "/var/mnt/local-path";
+    const path = `${parent}/pvc-11111111-2222-3333-4444-555555555555_default_letters`;
+    await castle.kubectl("delete", "-f", await writeOnce("letters", { path }));
+    await castle.kubectl("delete", "-f", await writeOnce("loose", { path: parent }));
     const { plan } = await castle.ask(savedShape, ...REPLACE);
     const commands = plan.saved.flatMap(({ undo }) => undo ?? []);
-    expect(commands).toHaveLength(1);
-    await castle.run(...String(commands[0]).split(" ").slice(1), "--yes");
-    const restored = `${volumePath({ namespace: "default", name: "letters" })}/file`;
-    expect(await castle.talosctl("-n", WORKER, "read", restored)).toBe("letters");
+    for (const command of commands) await castle.run(...command.split(" ").slice(1), "--yes");
+    const [, loose = ""] = /default\/(local-path-\w+)/.exec(commands.join()) ?? [];
+    const read = (name: string) =>
+      castle.talosctl("-n", WORKER, "read", `${volumePath({ namespace: "default", name })}/file`);
+    expect(commands).toHaveLength(2);
+    expect([await read("letters"), await read(loose)]).toEqual(["letters", "loose"]);
   });
 
   it("is not wiped with the kubelet's container, to which a subPath leads", async () => {

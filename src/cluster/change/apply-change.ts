@@ -10,14 +10,13 @@ import { checkScheduleAccess, confirmScheduleEarly, updateScheduleAfter } from "
 import type { ChangePlan } from "./change-plan.ts";
 import type { Change, Reviewed } from "./change.ts";
 import { assertClaimsRestored, createRecovery } from "./claim-recovery.ts";
-import { hasOnlyKnownData } from "./examine-folders.ts";
 import { type ChangeReview, reviewPlan } from "./review.ts";
 import { createSaves } from "./run-saves.ts";
 import { withSavedSecrets } from "./secrets.ts";
 import { trySuccessors } from "./successors.ts";
 import { saveLiteralsBeforeLoss } from "./values.ts";
 import { CONFIGURING, openVersionGuard } from "./version-guard.ts";
-import { recordVolumes, recordWipe } from "./volume-record.ts";
+import { recordStop, recordVolumes, recordWipe } from "./volume-record.ts";
 
 type Agreed<P> = Reviewed<P> &
   Awaited<ReturnType<typeof prepareChange>> & { readonly ask: ReturnType<typeof createAgreement> };
@@ -48,10 +47,9 @@ export async function applyChange<P extends ChangePlan, T>(
   await saveOwnKeys(run, agreed.keys);
   await saveLiteralsBeforeLoss(run, effects);
   if (change.urgency?.limits === undefined && hasEffect(effects, "shut-down")) {
-    const { nodes, backup } = run.castle;
+    const { nodes } = run.castle;
     const isTotal = selectAffected(nodes, effects, "shut-down").length === nodes.length;
-    const isComplete = isTotal && (await hasOnlyKnownData(run));
-    await recordVolumes(run, isComplete ? backup.volumes : undefined);
+    await (isTotal ? recordStop(run) : recordVolumes(run));
   }
   if (agreed.plan.savesLater !== true) await run.save();
   if (hasEffect(effects, "delete-etcd")) await recordWipe(run);

@@ -3,12 +3,13 @@ import type { HostFolder } from "../volumes/host-folders.ts";
 import type { LocatedVolume } from "../volumes/locations.ts";
 import type { ChangePlan } from "./change-plan.ts";
 import type { KeptFolders } from "./examine-folders.ts";
+import type { InventoryResult } from "./inventory.ts";
 import type { Losses } from "./losses.ts";
 import type { Obstacle, Unsaved } from "./not-saved.ts";
 import type { SystemDiskState } from "./system-disks.ts";
 
 /** What a plan destroys on the way to something else. */
-export interface DoomedData {
+export interface DoomedData extends InventoryResult {
   readonly plan: ChangePlan;
   /** The nodes that lose their system disks. */
   readonly erased: readonly string[];
@@ -18,9 +19,6 @@ export interface DoomedData {
   /** The PersistentVolumes that a restore leaves without their claims. */
   readonly orphaned: readonly string[];
   readonly folders: readonly HostFolder[];
-  /** The Kubernetes API has not listed `lost`. */
-  readonly isRecalled: boolean;
-  readonly problem: Losses["problem"];
 }
 
 export interface SaveFindings {
@@ -38,15 +36,15 @@ export const NOTHING_TO_SAVE: SaveFindings = { readable: [], saved: [], unsaved:
 /** Undefined if the plan can destroy no data, or only what the owner deletes by name. */
 export function listDoomedData(plan: ChangePlan, losses: Losses): DoomedData | undefined {
   if (plan.deletesVolumes === true) return undefined;
-  const { erased, kept, volumes: lost } = losses;
+  const { kept, volumes: lost, inventory, problem } = losses;
+  const erased = [...kept.keys()];
   const overwritten = plan.effects.flatMap(nameOverwritten);
   const folders = losses.folders.filter(({ isExcluded }) => !isExcluded);
-  const isRecalled = erased.length > 0 && losses.effects.some(({ kind }) => kind === "lose-unknown-volumes");
   const orphaned = [...plan.effects, ...losses.effects].flatMap((one) =>
     one.kind === "orphan-volume" ? (one.volume ?? []) : [],
   );
   if ([erased, lost, overwritten, orphaned].flat().length === 0) return undefined;
-  return { plan, erased, kept, lost, overwritten, orphaned, folders, isRecalled, problem: losses.problem };
+  return { plan, erased, kept, lost, overwritten, orphaned, folders, inventory, problem };
 }
 
 function nameOverwritten(effect: Effect): readonly string[] {

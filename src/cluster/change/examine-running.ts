@@ -1,5 +1,4 @@
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
-import { Nodes } from "../../clients/kubernetes/model/core.ts";
 import { formatId, isReady } from "../../clients/kubernetes/model/meta.ts";
 import { Pods } from "../../clients/kubernetes/model/pod.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
@@ -21,7 +20,7 @@ import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
 import { hasEffect, type SavedVolume } from "../infrastructure/effects.ts";
 import { listAllVolumes } from "../volumes/foreign.ts";
 import type { HostFolder } from "../volumes/host-folders.ts";
-import { isLonghorn, type LocatedVolume, locateVolumes } from "../volumes/locations.ts";
+import { isLonghorn, type LocatedVolume } from "../volumes/locations.ts";
 import {
   type DoomedData,
   explainSilence,
@@ -30,11 +29,13 @@ import {
   type SaveFindings,
 } from "./doomed-data.ts";
 import { examineFolders } from "./examine-folders.ts";
+import type { Inventory } from "./inventory.ts";
 import { describeUnready, type Obstacle, type Unsaved } from "./not-saved.ts";
 import { readSystemDisks, type SystemDiskState } from "./system-disks.ts";
 
 interface Survey extends Awaited<ReturnType<typeof readCluster>> {
   readonly doomed: DoomedData;
+  readonly inventory: Inventory;
   readonly selection: VolumeSelection;
   readonly disks: ReadonlyMap<string, SystemDiskState>;
 }
@@ -47,12 +48,13 @@ export async function examineRunning(
   run: CastleRun,
   doomed: DoomedData,
 ): Promise<SaveFindings | undefined> {
-  if (doomed.isRecalled) return undefined;
+  const { inventory, kept } = doomed;
+  if (inventory === undefined) return undefined;
   const [volumes, folders] = await Promise.all([
-    examineVolumes(context, run, doomed),
-    examineFolders(run, doomed.kept),
+    examineVolumes(context, run, doomed, inventory),
+    examineFolders(run, kept, inventory),
   ]);
-  if (volumes === undefined || folders === undefined) return undefined;
+  if (volumes === undefined) return undefined;
   return { ...volumes, orphans: folders.orphans, unsaved: [...volumes.unsaved, ...folders.unsaved] };
 }
 
@@ -60,6 +62,7 @@ async function examineVolumes(
   context: CastleContext,
   run: CastleRun,
   doomed: DoomedData,
+  inventory: Inventory,
 ): Promise<SaveFindings | undefined> {
   if ([doomed.lost, doomed.overwritten, doomed.orphaned, doomed.folders].flat().length === 0)
     return NOTHING_TO_SAVE;
@@ -69,7 +72,7 @@ async function examineVolumes(
     ignoreFailure,
   );
   if (read === undefined) return undefined;
-  const survey = { ...read, doomed, selection, disks: await readSystemDisks(context, run) };
+  const survey = { ...read, doomed, inventory, selection, disks: await readSystemDisks(context, run) };
   const orphaned = survey.claims.flatMap(({ name, claim }) => (doomed.orphaned.includes(name) ? claim : []));
   const replaced = [...new Set([...doomed.overwritten, ...orphaned])]
     .filter((claim) => doomed.lost.every((one) => one.claim !== claim))
@@ -94,23 +97,19 @@ function readCluster(api: KubernetesApi, names: readonly string[], signal: Abort
   return awaitFields({
     claims: surveyClaims(api, { include: ["*/*", ...names] }, signal),
     holds: listRecoveries(api, signal),
-    located: locateVolumes(api, signal),
     objects: listAllVolumes(api, signal),
     instances: list(api, Pods, { labelSelector: "cnpg.io/podRole=instance", signal }),
-    ready: list(api, Nodes, { signal }).then((nodes) =>
-      nodes.filter(isReady).map(({ metadata }) => metadata.name),
-    ),
   });
 }
 
 /** A claim without a volume has no data, but a data disk may have a folder of a deleted claim. */
 function locateOverwritten(
-  { claims, located }: Survey,
+  { claims, inventory }: Survey,
   { castle }: CastleRun,
   claim: string,
 ): LocatedVolume[] {
   const bound = claims.find((one) => one.claim === claim);
-  if (bound !== undefined) return located.filter(({ volume }) => volume === bound.name);
+  if (bound !== undefined) return inventory.volumes.filter(({ volume }) => volume === bound.name);
   const hasDisks = castle.nodes.some(({ storage }) => storage !== undefined);
   return hasDisks ? [{ claim, place: "data-disk", storageClass: STORAGE_CLASS }] : [];
 }
@@ -174,12 +173,12 @@ function isDisposable(
 
 /** The owner has kept the volume of a deleted claim, unless its provisioner is about to delete it. */
 function judgeReleased(
-  { disks, doomed, located, objects }: Survey,
+  { disks, doomed, inventory, objects }: Survey,
   { claim, volume }: LocatedVolume,
 ): Verdict {
   const { spec } = objects.find(({ name }) => name === volume)?.object ?? {};
   // Its node may have left the cluster, as after castle scale.
-  const { copies } = located.find((one) => one.volume === volume) ?? {};
+  const { copies } = inventory.volumes.find((one) => one.volume === volume) ?? {};
   if (listHolders({ copies }, doomed.erased, disks).length === 0) return "unneeded";
   if (spec?.claimRef?.uid === undefined || spec.persistentVolumeReclaimPolicy === "Delete") return "unneeded";
   return {
@@ -207,11 +206,11 @@ function hasOtherInstance(
 
 /** One replica is enough to read a volume. Otherwise, each of the nodes may be the one that has the data. */
 function findUnready(
-  { disks, ready }: Survey,
+  { disks, inventory }: Survey,
   { copies = [] }: LocatedVolume,
   holders: readonly string[],
 ): Obstacle | undefined {
-  const unready = holders.filter((node) => !ready.includes(node) || disks.get(node) === "off");
+  const unready = holders.filter((node) => !inventory.ready.includes(node) || disks.get(node) === "off");
   const isReplicated = copies.some((group) => group.length > 1);
   if (unready.length === 0 || (isReplicated && unready.length < holders.length)) return undefined;
   return explainSilence(unready, disks) ?? describeUnready(unready);

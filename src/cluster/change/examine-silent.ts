@@ -18,7 +18,7 @@ import {
   NOTHING_TO_SAVE,
   type SaveFindings,
 } from "./doomed-data.ts";
-import { searchNodes, toUnsavedFolder } from "./examine-folders.ts";
+import { examineFolders } from "./examine-folders.ts";
 import type { Obstacle, Unsaved } from "./not-saved.ts";
 import { readSystemDisks, type SystemDiskState } from "./system-disks.ts";
 import { readRecordedState } from "./volume-record.ts";
@@ -82,12 +82,9 @@ async function findLost(
     reason: doomed.problem?.replace(/^The/, "the") ?? NO_API,
     hint: "bring the API back: castle doctor shows what is wrong. If etcd is lost, castle restore reverts it to a backup, and keeps the volumes",
   };
-  const folders = run && exact && (await searchNodes(run, doomed.kept, { volumes: exact }));
-  return [
-    ...names.map((name) => ({ ...obstacle, name })),
-    ...(folders?.orphans ?? []).map((orphan) => toUnsavedFolder(orphan, obstacle)),
-    ...(folders?.unsaved ?? []),
-  ];
+  const inventory = exact && { volumes: exact, folders: [], systemMounts: [], ready: [] };
+  const folders = run && inventory && (await examineFolders(run, doomed.kept, inventory, () => obstacle));
+  return [...names.map((name) => ({ ...obstacle, name })), ...(folders?.unsaved ?? [])];
 }
 
 /** A data disk and a file server keep their data without a machine. */

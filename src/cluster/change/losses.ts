@@ -1,24 +1,18 @@
 import type { CastleContext } from "../context/context.ts";
 import { collectProblems } from "../context/preflight.ts";
-import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { type Effect, hasEffect, isDestructive, selectAffected } from "../infrastructure/effects.ts";
-import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
 import { findExtraDisks, listAdoptedDisks } from "../infrastructure/data-disks.ts";
 import type { ChangePlan } from "./change-plan.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { getAt } from "../../spec/config-tree.ts";
-import {
-  hasUnknownLabels,
-  isBelow,
-  isLostWith,
-  type LocatedVolume,
-  locateVolumes,
-} from "../volumes/locations.ts";
-import { type HostFolder, listHostFolders } from "../volumes/host-folders.ts";
+import { hasUnknownLabels, isBelow, isLostWith, type LocatedVolume } from "../volumes/locations.ts";
+import type { HostFolder } from "../volumes/host-folders.ts";
 import { DISK_PATH } from "../../manifests/platform/storage/layout.ts";
 import { type DiskLayout, listSurvivingMounts, losesKeys, readLayouts } from "./disk-layout.ts";
 import type { KeptFolders } from "./examine-folders.ts";
+import { type Inventory, type InventoryResult, queryInventory } from "./inventory.ts";
 import { isGoneWith, listEmptied } from "./lost-claims.ts";
 import type { ChangeReview } from "./review.ts";
 import { mergeVolumeLists, recallVolumes } from "./volume-record.ts";
@@ -28,17 +22,16 @@ interface Erasure {
   readonly erased: readonly string[];
   /** For each affected node with adopted disks, the folders that are known to be on those. */
   readonly mounts: Promise<ReadonlyMap<string, readonly string[]>>;
+  readonly listing: Promise<InventoryResult>;
 }
 
-export interface Losses extends ChangeReview, Pick<Erasure, "erased"> {
+export interface Losses extends ChangeReview, InventoryResult {
   /** The lost volumes of claims, except for those on castle's data disks. */
   readonly volumes: readonly LocatedVolume[];
   readonly folders: readonly HostFolder[];
   readonly kept: KeptFolders;
   /** The claims whose volumes are newer than the backup that the plan restores. */
   readonly newer: readonly string[];
-  /** Why the Kubernetes API has not listed the volumes. */
-  readonly problem?: string | undefined;
 }
 
 /** The volumes and disks that a plan's wipes and deletions destroy. */
@@ -57,6 +50,7 @@ export async function findLosses(
     if (gone.includes(node)) return "machine";
     return selectAffected([node], effects, "STATE").length > 0 ? "STATE" : undefined;
   };
+  const listing = queryInventory(erased.length > 0 || changesClaims(castle, plan) ? run : undefined);
   const adopted = await listNodesWithAdoptedDisks(run, plan, erased);
   const layouts = readLayouts(
     castle,
@@ -73,17 +67,20 @@ export async function findLosses(
   );
   const disks =
     run === undefined || deleted.length === 0 ? Promise.resolve([]) : findExtraDisks(run, deleted);
-  const keeping = mounts.then((known) => listKeptFolders(erased, known, gone));
-  const [volumes, folders, orphans, locked, refusals] = await Promise.all([
-    findLostVolumes(context, run, plan, { erased, mounts }),
-    keeping.then((kept) => findLostFolders(run, kept)),
-    findOrphanedVolumes(context, run, plan),
+  const [{ inventory, problem }, kept, volumes, orphans, locked, refusals] = await Promise.all([
+    listing,
+    mounts.then((known) => listKeptFolders(erased, known, gone)),
+    findLostVolumes(context, run, plan, { erased, mounts, listing }),
+    listing.then((listed) => findOrphanedVolumes(context, run, plan, listed.inventory)),
     layouts.then((all) => findLockedVolumes(all, findLoss)),
     collectProblems(() => disks),
   ]);
-  const kept = new Set(plan.effects.flatMap((effect) => (effect.kind === "keep-disk" ? effect.disk : [])));
+  const folders = selectLostFolders(inventory, kept);
+  const keptDisks = new Set(
+    plan.effects.flatMap((effect) => (effect.kind === "keep-disk" ? effect.disk : [])),
+  );
   const lostDisks = (refusals.length > 0 ? [] : await disks)
-    .filter(({ volume }) => !kept.has(volume))
+    .filter(({ volume }) => !keptDisks.has(volume))
     .map(({ volume, ...place }): Effect => ({ kind: "delete-disk", disk: volume, ...place }));
   return {
     effects: [
@@ -95,13 +92,20 @@ export async function findLosses(
     ],
     notes: [...volumes.notes, ...orphans.notes, ...locked.notes],
     volumes: volumes.volumes,
-    problem: volumes.problem,
+    inventory,
+    problem,
     folders,
-    kept: await keeping,
+    kept,
     newer: orphans.newer,
-    erased,
     refusals,
   };
+}
+
+/** Whether the plan overwrites or removes claims of a cluster that may be running. */
+function changesClaims(castle: CastleRun["castle"], { effects, backupVolumes }: ChangePlan): boolean {
+  const restoresInPlace =
+    backupVolumes !== undefined && listEmptied(castle, effects).length < castle.nodes.length;
+  return restoresInPlace || hasEffect(effects, "overwrite-volume", "orphan-volume");
 }
 
 /** Those whose disks survive the loss of the system disk, or are deleted without it. */
@@ -127,14 +131,14 @@ async function findLostVolumes(
   context: CastleContext,
   run: CastleRun | undefined,
   { effects, backupVolumes }: ChangePlan,
-  { erased, mounts }: Erasure,
-): Promise<Pick<Losses, "effects" | "notes" | "volumes" | "problem">> {
+  { erased, mounts, listing }: Erasure,
+): Promise<Pick<Losses, "effects" | "notes" | "volumes">> {
   const { nodes } = (run ?? context).castle;
   const isTotal = hasEffect(effects, "delete-etcd") || nodes.every(({ name }) => erased.includes(name));
   const emptied = effects.flatMap((effect) => (effect.kind === "delete-data-disk" ? effect.node : []));
   if (erased.length + emptied.length === 0) return { effects: [], notes: [], volumes: [] };
-  // If only data disks are left, there is no API to ask.
-  const { live, problem } = await queryVolumes(erased.length > 0 ? run : undefined);
+  const { inventory, problem } = await listing;
+  const live = inventory?.volumes;
   const lists = live === undefined ? await recallVolumes(context, backupVolumes) : [];
   const located = (live ?? mergeVolumeLists(lists)).map((volume) => omitUnknownCopies(volume, nodes));
   const { volumes, notes } = selectLost(located, await mounts, { erased, emptied, isTotal });
@@ -154,7 +158,6 @@ async function findLostVolumes(
     effects: [...lost, { kind: "lose-unknown-volumes" }],
     notes: [`${problem}, ${origin}.`, ...notes],
     volumes: onNodes,
-    problem,
   };
 }
 
@@ -171,14 +174,8 @@ function listKeptFolders(
   return new Map(erased.map((node) => [node, listKept(node)]));
 }
 
-async function findLostFolders(
-  run: CastleRun | undefined,
-  kept: KeptFolders,
-): Promise<readonly HostFolder[]> {
-  if (run === undefined || kept.size === 0) return [];
-  const { volumes } = run.castle.backup;
-  const query = queryRunningCluster(run, (api, signal) => listHostFolders(api, volumes, signal));
-  return ((await query.catch(ignoreFailure)) ?? []).filter((folder) =>
+function selectLostFolders(inventory: Inventory | undefined, kept: KeptFolders): readonly HostFolder[] {
+  return (inventory?.folders ?? []).filter((folder) =>
     [...kept].some(([node, paths]) => node === (folder.node ?? node) && !isBelow(folder, paths)),
   );
 }
@@ -198,13 +195,14 @@ async function findOrphanedVolumes(
   context: CastleContext,
   run: CastleRun | undefined,
   plan: ChangePlan,
+  inventory: Inventory | undefined,
 ): Promise<Pick<Losses, "effects" | "notes" | "newer">> {
   const { effects, backupVolumes } = plan;
   if (backupVolumes === undefined) return { effects: [], notes: [], newer: [] };
   const { castle } = run ?? context;
   const emptied = listEmptied(castle, effects);
   const isTotal = emptied.length === castle.nodes.length;
-  const { live } = await queryVolumes(isTotal ? undefined : run);
+  const live = inventory?.volumes;
   const lists = live === undefined ? await recallVolumes(context) : [];
   const isInBackup = ({ claim, volume }: LocatedVolume) =>
     backupVolumes.volumes.some(
@@ -275,29 +273,6 @@ function selectLost(
       .filter(([volumes]) => volumes.length > 0)
       .map(([volumes, fate]) => `The data of ${volumes.map(({ claim }) => claim).join(", ")} ${fate}.`),
   };
-}
-
-/**
- * Returns the cluster's volumes, or why they are unknown. A missing or wrong kubeconfig is reported as such, so that
- * nobody deletes a running cluster in the belief that it is down.
- */
-async function queryVolumes(run: CastleRun | undefined) {
-  let problem = "The Kubernetes API does not respond";
-  if (run === undefined) return { problem };
-  const advice = "(castle secrets recover may fix that)";
-  if ((await run.store.get("kubeconfig").catch(ignoreFailure)) === undefined)
-    return { problem: `The cluster may be running, but the secret store has no kubeconfig ${advice}` };
-  const live = await queryRunningCluster(run, (api, signal) =>
-    locateVolumes(api, signal).catch((error: unknown) => {
-      if (
-        isFailure(error) &&
-        (error.code === "kubernetes/refused" || error.details["hasOtherAuthority"] === true)
-      )
-        problem = `The Kubernetes API is running, but does not match the kubeconfig ${advice}`;
-      throw error;
-    }),
-  ).catch(ignoreFailure);
-  return { live, problem };
 }
 
 /** A copy does not survive on a node that has left the cluster. */

@@ -25,7 +25,7 @@ export async function readSystemDisks(
   return new Map(await Promise.all(castle.nodes.map(read)));
 }
 
-async function readSystemDisk(run: CastleRun, node: CastleNode): Promise<SystemDiskState> {
+export async function readSystemDisk(run: CastleRun, node: CastleNode): Promise<SystemDiskState> {
   const power = await new PowerControl(run).state(node).catch(ignoreFailure);
   if (power === "missing") return "gone";
   if (power === "stopped") return "off";

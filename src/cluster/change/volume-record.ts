@@ -9,8 +9,6 @@ import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { homeOf } from "../infrastructure/home.ts";
 import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
 import type { Infrastructure } from "../infrastructure/infrastructure.ts";
-import type { VolumeSelection } from "../../spec/castle.ts";
-import { listHostFolders } from "../volumes/host-folders.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { parseJson } from "../../support/json.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
@@ -21,6 +19,8 @@ import {
   locateVolumes,
   type VolumeList,
 } from "../volumes/locations.ts";
+import { examineFolders } from "./examine-folders.ts";
+import { queryInventory } from "./inventory.ts";
 
 const recordShape = z.object({
   at: z.string(),
@@ -35,19 +35,23 @@ type RecordRun = Pick<CastleRun, "home" | "infrastructure" | "store" | "now" | "
 /** Milliseconds: the record must not delay a command whose cluster does not respond. */
 const RECORD_TIMEOUT_MS = 2_000;
 
-/**
- * Saves where the volumes are, for a time when the API is down. If it is down now, the earlier record stays.
- * @param stopping the selection of a cluster whose nodes all shut down next
- */
-export async function recordVolumes(run: RecordRun, stopping?: VolumeSelection): Promise<void> {
-  const found = await queryRunningCluster(run, async (api, signal) => {
-    const volumes = await locateVolumes(api, abortAfter(signal, RECORD_TIMEOUT_MS));
-    // The record has no place for a hostPath folder.
-    const isComplete =
-      stopping && (await listHostFolders(api, stopping, signal)).every((one) => one.isExcluded);
-    return { volumes, ...(isComplete && { state: "stopped" as const }) };
-  }).catch(ignoreFailure);
-  if (found !== undefined) await writeRecord(run, { at: run.now().toISOString(), ...found });
+/** Saves where the volumes are, for a time when the API is down. If it is down now, the earlier record stays. */
+export async function recordVolumes(run: RecordRun): Promise<void> {
+  const volumes = await queryRunningCluster(run, (api, signal) =>
+    locateVolumes(api, abortAfter(signal, RECORD_TIMEOUT_MS)),
+  ).catch(ignoreFailure);
+  if (volumes !== undefined) await writeRecord(run, { at: run.now().toISOString(), volumes });
+}
+
+/** The same before all nodes shut down. The record has no place for other folders, so it is final only if there are none. */
+export async function recordStop(run: CastleRun): Promise<void> {
+  const { inventory } = await queryInventory(run);
+  if (inventory === undefined) return;
+  const everything = new Map(run.castle.nodes.map(({ name }) => [name, []]));
+  const { orphans, unsaved } = await examineFolders(run, everything, inventory);
+  const isFinal = orphans.length + unsaved.length === 0 && inventory.folders.every((one) => one.isExcluded);
+  const record = { at: run.now().toISOString(), volumes: inventory.volumes };
+  await writeRecord(run, isFinal ? { ...record, state: "stopped" } : record);
 }
 
 /** Lets a command that is interrupted during a wipe of all nodes go on, although it can no longer ask the cluster. */

@@ -65,6 +65,13 @@ it.each([
   expect(found.map((folder) => folder.node)).toEqual([node]);
 });
 
+it.each(["/var/lib/nfs", "/var/lib/iscsi", "/var/lib/tailscale"])(
+  "names a workload's folder even where an extension may have one: %s",
+  async (path) => {
+    expect(await read({ deployments: [workload(mounting(path))] })).toMatchObject([{ path }]);
+  },
+);
+
 it("names a CronJob instead of its Jobs", async () => {
   const { metadata, spec } = workload(mounting("/var/dumps"));
   const cronjobs = [{ metadata, spec: { jobTemplate: { spec } } }];

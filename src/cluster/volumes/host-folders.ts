@@ -22,12 +22,15 @@ import { findFolder, listAllVolumes } from "./foreign.ts";
 import { HOSTNAME } from "./persistent-volumes.ts";
 import { SYSTEM_FOLDER } from "./system-folders.ts";
 
-export interface HostFolder {
-  /** NAMESPACE/NAME of the Deployment, StatefulSet, CronJob, other owner, or pod. */
-  readonly workload: string;
+export interface NodeFolder {
   /** Undefined if the workload has no pod on a node, and is not tied to one. */
   readonly node: string | undefined;
   readonly path: string;
+}
+
+export interface HostFolder extends NodeFolder {
+  /** NAMESPACE/NAME of the Deployment, StatefulSet, CronJob, other owner, or pod. */
+  readonly workload: string;
   readonly isExcluded: boolean;
 }
 
@@ -100,7 +103,7 @@ export async function listHostFolders(
 }
 
 /** The writable folders of DaemonSets and static pods, which hold the state of a node and not that of an application. */
-export async function listSystemMounts(api: Api, signal: AbortSignal) {
+export async function listSystemMounts(api: Api, signal: AbortSignal): Promise<readonly NodeFolder[]> {
   return (await list(api, Pods, { signal }))
     .filter(({ metadata }) => isPerNode(metadata))
     .flatMap(({ spec }) => listDataPaths(spec).map((path) => ({ node: spec.nodeName, path })));

@@ -31,6 +31,8 @@ interface Search {
 
 /** They belong to Talos, but applications have folders in them. */
 const ROOTS = new Set(["/var", "/var/lib", "/var/local", "/var/mnt"]);
+/** Talos extensions keep their state here. A workload's `hostPath` in one of them is data all the same. */
+const EXTENSION_FOLDER = /^\/var\/lib\/(?:iscsi|nfs|tailscale)$/;
 /** local-path-provisioner adds the claim: pvc-UID_NAMESPACE_NAME. */
 const PROVISIONED = /^(pvc-[\da-f-]{36})(?:_([^_]+)_([^_]+)$)?/;
 const LONGHORN = { defaultDisk: "/var/lib/longhorn", marker: "longhorn-disk.cfg" };
@@ -50,6 +52,7 @@ export function searchOrphanedFolders(
   const skipped = [DISK_PATH, ...known.folders, ...excluded];
   const isSkipped = (path: string) =>
     SYSTEM_FOLDER.test(path) ||
+    EXTENSION_FOLDER.test(path) ||
     isBelow({ path }, skipped) ||
     excluded.some((pattern) => matchesPattern(path, pattern)) ||
     known.volumes.includes(PROVISIONED.exec(posix.basename(path))?.[1] ?? "");
