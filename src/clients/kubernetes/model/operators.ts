@@ -62,5 +62,11 @@ export const LonghornNodes = defineKind(LONGHORN, "Node", {
 
 export const PostgresClusters = defineKind("postgresql.cnpg.io/v1", "Cluster", {
   spec: struct({ instances: count }),
-  status: struct({ readyInstances: count, currentPrimary: optionalText, targetPrimary: optionalText }),
+  status: struct({
+    readyInstances: count,
+    currentPrimary: optionalText,
+    targetPrimary: optionalText,
+    danglingPVC: listOf(text),
+    unusablePVC: listOf(text),
+  }),
 });

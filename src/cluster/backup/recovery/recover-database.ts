@@ -1,20 +1,16 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
-import { listPath } from "../../../clients/kubernetes/model/kind.ts";
 import { PostgresClusters } from "../../../clients/kubernetes/model/operators.ts";
 import { find, list } from "../../../clients/kubernetes/model/read.ts";
 import { PersistentVolumeClaims } from "../../../clients/kubernetes/model/storage.ts";
-import { Jobs } from "../../../clients/kubernetes/model/workload.ts";
 import { patchObject } from "../../../clients/kubernetes/model/write.ts";
-import { changeIfExists } from "../../../clients/kubernetes/read-resource.ts";
 import { CLAIM_ROLE, INSTANCE, INSTANCE_ROLE } from "../volumes/claims/base-backup.ts";
-import { dropClaim, reserveVolume } from "../volumes/claims/definitions.ts";
 import { type Copy, clearContent, inspectContent } from "../volumes/claims/volume-content.ts";
 import { findOwnArchive } from "../volumes/claims/wal-archive.ts";
 import type { RecoveryHold } from "../volumes/holds.ts";
 import { type Claim, formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import { parseHeldClaim } from "../volumes/restore-plan.ts";
-import { stopPods } from "../volumes/stop-workloads.ts";
+import { deleteJobs, dropInstances } from "./drop-instances.ts";
 import { type FillSession, fill, fillMembers, warnOfEmpty } from "./fill-claims.ts";
 import { awaitOwnRecovery } from "./own-recovery.ts";
 import type { Member, RecoverySession } from "./recover-group.ts";
@@ -59,7 +55,7 @@ export async function recoverDatabase(
     });
   }
   const lost = instances.filter((instance) => !survivors.includes(instance));
-  await dropInstances(session, lost);
+  await dropInstances(session, cluster, listMembers(lost));
   const [primary] = [...writers, ...survivors];
   // If an instance was not read, or several were primaries, the choice is left to the operator.
   if (primary !== undefined && others.length + errors.length === 0 && writers.length <= 1)
@@ -69,6 +65,10 @@ export async function recoverDatabase(
 
 function isWriter({ data }: Instance): boolean {
   return data?.isStandby === false;
+}
+
+function listMembers(instances: readonly Instance[]): readonly Member[] {
+  return instances.flatMap(({ members }) => members);
 }
 
 function readLabel({ recovery }: RecoveryHold, key: string): string {
@@ -113,7 +113,7 @@ async function restoreDatabase(
   cluster: Claim,
   instances: readonly Instance[],
 ): Promise<void> {
-  const members = instances.flatMap((instance) => instance.members);
+  const members = listMembers(instances);
   const copy = (await Promise.all(members.map(({ claim }) => session.findCopy(formatClaim(claim))))).find(
     (one) => one !== undefined,
   );
@@ -133,10 +133,7 @@ async function restoreDatabase(
       ? await restoreBaseBackup(session, instances, copy)
       : await restoreFiles(session, instances);
   if (target === undefined) return;
-  await dropInstances(
-    session,
-    instances.filter((instance) => instance !== target),
-  );
+  await dropInstances(session, cluster, listMembers(instances.filter((instance) => instance !== target)));
   await setPrimary(session, cluster, target.name, target.members);
   // The operator may have begun a recovery of its own, which would move the restored files aside.
   await deleteJobs(session, cluster.namespace, target.name);
@@ -151,7 +148,7 @@ async function restoreBaseBackup(
   if (target?.data === undefined)
     throw new CastleError("volume/not-found", { message: "The database has no claim for its data" });
   await fill(session, target.data, copy);
-  for (const member of instances.flatMap(({ members }) => members))
+  for (const member of listMembers(instances))
     if (member !== target.data && member.hasData) await clearContent(session, member.mounted);
   return target;
 }
@@ -161,10 +158,7 @@ async function restoreFiles(
   session: FillSession,
   instances: readonly Instance[],
 ): Promise<Instance | undefined> {
-  await fillMembers(
-    session,
-    instances.flatMap(({ members }) => members),
-  );
+  await fillMembers(session, listMembers(instances));
   const wasPrimary = ({ data }: Instance) =>
     Number(data !== undefined && readLabel(data, INSTANCE_ROLE) === "primary");
   for (const instance of instances.toSorted((one, other) => wasPrimary(other) - wasPrimary(one))) {
@@ -181,13 +175,13 @@ async function leaveToOperator(
   instances: readonly Instance[],
 ): Promise<void> {
   const { api, report, signal } = session;
-  const members = instances.flatMap((instance) => instance.members);
+  const members = listMembers(instances);
   const archive = members.some(({ recovery }) => session.isGivenUp(recovery))
     ? undefined
     : members.map(({ recovery }) => findOwnArchive(recovery.saved.walArchive)).find(Boolean);
   const [claim = cluster] = instances.flatMap(({ data }) => data?.claim ?? []);
   if (archive !== undefined) await awaitOwnRecovery(session, { cluster, claim, archive });
-  await dropInstances(session, instances);
+  await dropInstances(session, cluster, members);
   await patchObject(api, PostgresClusters, { ...cluster, signal }, { status: null });
   if (archive === undefined) return warnOfEmpty(session, `The database ${formatClaim(cluster)}`);
   report({
@@ -195,25 +189,6 @@ async function leaveToOperator(
     message: `CloudNativePG recovers the database ${formatClaim(cluster)} from its WAL archive ${archive.name}`,
     hint: `follow it with castle kubectl -- -n ${cluster.namespace} get clusters.postgresql.cnpg.io ${cluster.name}. If it fails, castle volumes restore ${formatClaim(claim)} restores castle's backup`,
   });
-}
-
-function deleteJobs({ api, signal }: RecoverySession, namespace: string, instance: string): Promise<void> {
-  const labelSelector = `${INSTANCE}=${instance}`;
-  const path = `${listPath(Jobs, { namespace, labelSelector })}&propagationPolicy=Background`;
-  return changeIfExists(api, { method: "DELETE", path, signal });
-}
-
-async function dropInstances(session: RecoverySession, instances: readonly Instance[]): Promise<void> {
-  for (const member of instances.flatMap(({ members }) => members)) {
-    const { claim, mounted, hasData, recovery } = member;
-    await mounted.release();
-    // The operator may already be cloning to a new claim with this name, and would wait for that Job forever.
-    await deleteJobs(session, claim.namespace, readLabel(member, INSTANCE));
-    await stopPods(session, [claim]);
-    const retains = hasData && recovery.overwrites !== true;
-    await dropClaim(session, claim, retains);
-    if (!retains) await reserveVolume(session.api, mounted.volume.metadata.name, claim, session.signal);
-  }
 }
 
 /** The labels decide if the Cluster does not exist yet. */
