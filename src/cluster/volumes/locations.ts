@@ -14,6 +14,7 @@ import {
 } from "./foreign.ts";
 import { isKnownToHaveData, listReplicas } from "./longhorn-replicas.ts";
 import { HOSTNAME } from "./persistent-volumes.ts";
+import { isWiped } from "./wiped-volumes.ts";
 
 export const locatedVolumeShape = z.object({
   /** NAMESPACE/NAME, or "unclaimed". */
@@ -44,9 +45,9 @@ export interface VolumeList {
 const LONGHORN_DRIVER = "driver.longhorn.io";
 const PROVISIONED_BY = "pv.kubernetes.io/provisioned-by";
 
-/** Finds out where the data of each PersistentVolume is. @throws CastleError kubernetes/… */
+/** Finds out where the data of each PersistentVolume is, if it may have any. @throws CastleError kubernetes/… */
 export async function locateVolumes(api: Api, signal: AbortSignal): Promise<readonly LocatedVolume[]> {
-  const volumes = await listAllVolumes(api, signal);
+  const volumes = (await listAllVolumes(api, signal)).filter(({ object }) => !isWiped(object));
   const specs = volumes.map(({ object }) => object.spec);
   const [external, nodes, pods, replicas] = await Promise.all([
     selectExternal(api, volumes, signal),

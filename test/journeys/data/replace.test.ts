@@ -1,4 +1,4 @@
-import { describe, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { canRunLab } from "../../fixtures/parts.ts";
 import { Applications } from "../../e2e/data/applications.ts";
 import { useCluster } from "../scenario.ts";
@@ -15,5 +15,10 @@ describe.skipIf(!canRunLab)("castle replace", () => {
     const { node } = await apps.findInstance();
     await castle.run("replace", node, "--yes");
     await apps.expectData(current);
+
+    // The former PersistentVolumes of the CSI driver remain, but have no data that could stop the next command.
+    const { stdout, stderr } = await castle.try("replace", node, "--dry-run");
+    expect(stdout + stderr).toContain("returns with every write");
+    expect(stdout + stderr).not.toContain("cannot be saved");
   });
 });

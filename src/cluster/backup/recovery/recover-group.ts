@@ -23,6 +23,7 @@ import type { VolumeObject } from "../../volumes/foreign.ts";
 import { placeRecoveries, type Recovery, type RecoveryHold, releaseHolds } from "../volumes/holds.ts";
 import { formatClaim, STORAGE_CLASS } from "../../../manifests/platform/storage/layout.ts";
 import { isSameClaim } from "../../volumes/names.ts";
+import { markWiped } from "../../volumes/wiped-volumes.ts";
 import type { VolumeRestore } from "../volumes/restore-plan.ts";
 import { findDatabase } from "../volumes/selection.ts";
 import { stopPods, type VolumeAccess } from "../volumes/stop-workloads.ts";
@@ -164,8 +165,10 @@ async function openMember(session: FillSession, given: RecoveryHold): Promise<Me
     if (!isFailure(error) || error.details["reason"] === undefined) throw error;
     const volume = await readBoundVolume({ api, signal }, claim);
     const isLost = [NOT_FOUND, IMAGE_NOT_FOUND].some((answer) => answer.test(error.message));
-    if (volume !== undefined && isLost && copy !== undefined && recovery.replaces === undefined)
+    if (volume !== undefined && isLost && copy !== undefined && recovery.replaces === undefined) {
+      if (recovery.isLost === true) await markWiped(api, volume, signal);
       return openMember(session, await planNewVolume(session, hold, volume));
+    }
     if (volume === undefined) assertPopulated(recovery.saved.claim, error);
     if (!isLost) stuckClasses.add(storageClass);
     throw error;
