@@ -54,8 +54,8 @@ export async function awaitOperator(
 ): Promise<void> {
   const hasNoticed = async () => {
     const status = (await find(api, PostgresClusters, { ...cluster, signal }))?.status;
-    const listed = [...(status?.danglingPVC ?? []), ...(status?.unusablePVC ?? [])];
-    for (const claim of dropped.filter(({ name }) => listed.includes(name)))
+    const listed = new Set([...(status?.danglingPVC ?? []), ...(status?.unusablePVC ?? [])]);
+    for (const claim of dropped.filter(({ name }) => listed.has(name)))
       if ((await find(api, PersistentVolumeClaims, { ...claim, signal })) === undefined) return undefined;
     return true;
   };
