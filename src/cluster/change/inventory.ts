@@ -1,6 +1,4 @@
-import { Nodes } from "../../clients/kubernetes/model/core.ts";
-import { isReady } from "../../clients/kubernetes/model/meta.ts";
-import { list } from "../../clients/kubernetes/model/read.ts";
+import { listReadyNodes } from "../../clients/kubernetes/pod-network.ts";
 import { awaitFields } from "../../support/await-fields.ts";
 import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
@@ -43,9 +41,7 @@ export async function queryInventory(run: CastleRun | undefined): Promise<Invent
       volumes: locateVolumes(api, signal),
       folders: listHostFolders(api, run.castle.backup.volumes, signal),
       systemMounts: listSystemMounts(api, signal),
-      ready: list(api, Nodes, { signal }).then((nodes) =>
-        nodes.filter(isReady).map(({ metadata }) => metadata.name),
-      ),
+      ready: listReadyNodes(api, signal).then((nodes) => nodes.map(({ metadata }) => metadata.name)),
     }).catch((error: unknown) => {
       if (
         isFailure(error) &&

@@ -50,8 +50,8 @@ export async function findLosses(
     if (gone.includes(node)) return "machine";
     return selectAffected([node], effects, "STATE").length > 0 ? "STATE" : undefined;
   };
-  const listing = queryInventory(erased.length > 0 || changesClaims(castle, plan) ? run : undefined);
   const adopted = await listNodesWithAdoptedDisks(run, plan, erased);
+  const listing = queryInventory(erased.length > 0 || changesClaims(castle, plan) ? run : undefined);
   const layouts = readLayouts(
     castle,
     run,

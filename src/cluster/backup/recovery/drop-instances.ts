@@ -9,6 +9,7 @@ import type { Claim } from "../../../manifests/platform/storage/layout.ts";
 import { tryPoll } from "../../../support/poll.ts";
 import { INSTANCE } from "../volumes/claims/base-backup.ts";
 import { dropClaim, reserveVolume } from "../volumes/claims/definitions.ts";
+import { readLabel } from "../volumes/holds.ts";
 import { stopPods, type VolumeAccess } from "../volumes/stop-workloads.ts";
 import type { Member } from "./recover-group.ts";
 
@@ -27,10 +28,11 @@ export async function dropInstances(
   members: readonly Member[],
 ): Promise<void> {
   if (members.length === 0) return;
-  for (const { claim, mounted, hasData, recovery } of members) {
+  for (const member of members) {
+    const { claim, mounted, hasData, recovery } = member;
     await mounted.release();
     // The operator may already be cloning to a new claim with this name, and would wait for that Job forever.
-    await deleteJobs(access, claim.namespace, recovery.saved.claim.metadata.labels[INSTANCE] ?? "");
+    await deleteJobs(access, claim.namespace, readLabel(member, INSTANCE));
     await stopPods(access, [claim]);
     const retains = hasData && recovery.overwrites !== true;
     await dropClaim(access, claim, retains);

@@ -7,7 +7,7 @@ import { patchObject } from "../../../clients/kubernetes/model/write.ts";
 import { CLAIM_ROLE, INSTANCE, INSTANCE_ROLE } from "../volumes/claims/base-backup.ts";
 import { type Copy, clearContent, inspectContent } from "../volumes/claims/volume-content.ts";
 import { findOwnArchive } from "../volumes/claims/wal-archive.ts";
-import type { RecoveryHold } from "../volumes/holds.ts";
+import { type RecoveryHold, readLabel } from "../volumes/holds.ts";
 import { type Claim, formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import { parseHeldClaim } from "../volumes/restore-plan.ts";
 import { deleteJobs, dropInstances } from "./drop-instances.ts";
@@ -69,10 +69,6 @@ function isWriter({ data }: Instance): boolean {
 
 function listMembers(instances: readonly Instance[]): readonly Member[] {
   return instances.flatMap(({ members }) => members);
-}
-
-function readLabel({ recovery }: RecoveryHold, key: string): string {
-  return recovery.saved.claim.metadata.labels[key] ?? "";
 }
 
 function listInstances({ holds, members: all }: DatabaseClaims) {

@@ -132,6 +132,11 @@ export async function listRecoveries(
   );
 }
 
+/** A label of the held claim; empty if it has none. */
+export function readLabel({ recovery }: RecoveryHold, key: string): string {
+  return recovery.saved.claim.metadata.labels[key] ?? "";
+}
+
 export function toRecoveryHold(recovery: Recovery): RecoveryHold {
   const { namespace, name } = recovery.saved.claim.metadata;
   return { claim: { namespace, name }, command: "castle up", recovery };
