@@ -12,6 +12,20 @@ const sourceShape = z
   })
   .meta({ description: "Set if it was read through its claim, and not as a folder of a data disk" });
 
+const consistencyShape = z
+  .object({
+    pointInTime: z.boolean().meta({ description: "The snapshot is the state of one moment" }),
+    pausedMs: z.int().optional().meta({ description: "The longest pause of its pods" }),
+    reason: z.string().optional().meta({ description: "Why it is not of one moment" }),
+    databases: z
+      .array(z.string())
+      .optional()
+      .meta({ description: "If it is not of one moment: the kinds of databases in it, such as SQLite" }),
+  })
+  .meta({ description: "Absent for a base backup, for a save, and if it was not checked" });
+
+export type Consistency = z.infer<typeof consistencyShape>;
+
 export const heldShape = z.object({
   claim,
   node: z.string(),
@@ -26,6 +40,7 @@ export const heldShape = z.object({
     .meta({ description: "If other volumes have folders in it: what it has outside those folders" }),
   hook: z.boolean().meta({ description: "A pod's backup command ran for it" }),
   stopped: z.boolean().optional().meta({ description: "Its pods were stopped while it was read" }),
+  consistency: consistencyShape.optional(),
   source: sourceShape.optional(),
   covers: z.array(claim).optional().meta({ description: "The other claims of the same database" }),
   claimUid: z.string().optional().meta({ description: "Set if it was read through its claim" }),
