@@ -1,0 +1,105 @@
+import { createInterface } from "node:readline";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import { isFailure } from "../../../support/errors/failure.ts";
+import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
+import { openExec } from "../../../clients/kubernetes/pod-exec.ts";
+import { quoteLog } from "../../../support/quote.ts";
+
+export const ANNOTATION = "castle.dev/backup-";
+const GRACE_MS = 5_000;
+const KEEPALIVE_INTERVAL_MS = 30_000;
+
+/** The commands that a pod wants to run before and after its volumes are read. */
+export interface Hook {
+  readonly namespace: string;
+  readonly pod: string;
+  readonly container: string;
+  readonly node?: string | undefined;
+  /** The pod is stopped instead. */
+  readonly stops?: boolean;
+  readonly before: string;
+  readonly after: string;
+  /** Seconds, as the annotation has them. */
+  readonly timeout: string;
+  /** NAMESPACE/CLAIM */
+  readonly claims: readonly string[];
+}
+
+/**
+ * One shell in the pod runs both commands and prints their exit codes. It runs the second when its input ends, which
+ * also happens if castle is killed. That command's output is buffered, because the connection may be gone by then.
+ */
+const SCRIPT = `
+trap : PIPE HUP
+limit=; if timeout 5 true 2>/dev/null; then limit="timeout $3"; fi
+$limit sh -ec "$1" </dev/null >/dev/null
+echo $?
+while read -r _; do :; done
+output=$($limit sh -ec "$2" </dev/null 2>&1 >/dev/null); status=$?
+echo "$output" >&2
+echo $status`;
+
+/** Does the work between the hooks' commands. @throws CastleError backup/hook */
+export async function withHooks<T>(
+  api: KubernetesApi,
+  { hooks: [hook, ...hooks], signal }: { readonly hooks: readonly Hook[]; readonly signal: AbortSignal },
+  work: () => Promise<T>,
+): Promise<T> {
+  if (hook === undefined) return work();
+  const { before, after, timeout } = hook;
+  if (!/^[1-9]\d{0,5}$/.test(timeout)) throw hookError(hook, "timeout", "is not a number of seconds");
+  const exec = await openExec(api, {
+    ...hook,
+    command: ["sh", "-c", SCRIPT, "sh", before, after, timeout],
+    signal,
+  }).catch((error: unknown) => {
+    throw hookError(hook, "before", `cannot run in container ${hook.container}: ${explain(error)}`);
+  });
+  const keepalive = setInterval(() => exec.stdin.write("\n"), KEEPALIVE_INTERVAL_MS);
+  const lines = createInterface({ input: exec.stdout })[Symbol.asyncIterator]();
+  /** Waits for the next command. @returns how it failed */
+  const readFailure = async () => {
+    const [start, limit] = [performance.now(), Number(timeout) * 1000];
+    const timer = setTimeout(() => exec.close(), limit + GRACE_MS);
+    const line = await lines.next().finally(() => clearTimeout(timer));
+    if (line.value === "0") return undefined;
+    // The command started slightly before this wait.
+    if (performance.now() - start > limit * 0.9) return `did not finish in ${timeout} s`;
+    return line.done === true ? "did not finish" : `failed with exit code ${line.value}`;
+  };
+  const runAfter = () => {
+    clearInterval(keepalive);
+    exec.stdin.end();
+    return readFailure().finally(() => setTimeout(() => exec.close(), GRACE_MS).unref());
+  };
+  const fail = async (name: string, failure: string) => {
+    const output = await exec.finished.then(
+      ({ stderr }) => quoteLog(stderr, []).slice(-3).join("; "),
+      explain,
+    );
+    return hookError(hook, name, output === "" ? failure : `${failure}: ${output}`);
+  };
+
+  const beforeFailure = await readFailure();
+  if (beforeFailure !== undefined) {
+    await runAfter();
+    throw await fail("before", beforeFailure);
+  }
+  const working = withHooks(api, { hooks, signal }, work);
+  const afterFailure = await working.then(runAfter, runAfter);
+  const result = await working;
+  if (afterFailure !== undefined) throw await fail("after", afterFailure);
+  return result;
+}
+
+function explain(error: unknown): string {
+  if (!isFailure(error)) throw error;
+  return error.message;
+}
+
+function hookError({ namespace, pod }: Hook, name: string, failure: string): CastleError {
+  return new CastleError("backup/hook", {
+    message: `${ANNOTATION}${name} of pod ${namespace}/${pod} ${failure}`,
+    hint: "fix the pod's annotations, then run castle backup",
+  });
+}
