@@ -1,0 +1,56 @@
+import { groupBy } from "../../../support/group-by.ts";
+import type { HeldVolume } from "./contents.ts";
+
+/* What castle says about a snapshot that may not be the state of one moment. */
+
+export type ConsistencyRecord = Pick<HeldVolume, "claim" | "source" | "stopped" | "consistency"> &
+  Partial<Pick<HeldVolume, "hook">>;
+
+export interface DatabaseFinding {
+  readonly message: string;
+  readonly hint: string;
+}
+
+/**
+ * The remark on a claim's line, which also completes "The backup is …". Undefined for a snapshot of one moment. Without a
+ * record, only a base backup and the files of stopped pods are known to be that.
+ */
+export function describeConsistency({ consistency, source, stopped }: ConsistencyRecord): string | undefined {
+  if (consistency?.pointInTime ?? (stopped === true || source?.method === "base-backup")) return undefined;
+  if (consistency === undefined) return "not known to be a point-in-time copy";
+  const { databases = [], reason } = consistency;
+  const subject =
+    databases.length === 0
+      ? ""
+      : ` of its ${databases.join(" and ")} database${databases.length > 1 ? "s" : ""}`;
+  return `not a point-in-time copy${subject}${reason === undefined ? "" : `, because ${reason}`}`;
+}
+
+/** The finding for a database that was not copied at one moment. The message has the remedy, because a Job's log has no hints. */
+export function describeInconsistentDatabase(held: ConsistencyRecord): DatabaseFinding | undefined {
+  const { claim, consistency, stopped } = held;
+  if (consistency?.pointInTime !== false || (consistency.databases ?? []).length === 0) return undefined;
+  const remedy =
+    stopped === true
+      ? "Its pods were stopped, so something else writes to it. Stop that writer during backups"
+      : `Add the annotation castle.dev/backup-stop: "true" to the pod's template`;
+  return {
+    message: `The backup of ${claim} may be corrupt: it is ${describeConsistency(held)}. ${remedy}`,
+    hint: "then run castle backup; see docs/tasks/backup-databases.md",
+  };
+}
+
+/** `describeConsistency` for a restore. An application starts from the files, and ignores a dump among them. */
+export function describeRestoredConsistency(held: ConsistencyRecord): string | undefined {
+  const remark = describeConsistency(held);
+  return remark === undefined || held.hook !== true
+    ? remark
+    : `${remark}. Its files may be inconsistent: if its backup command wrote a dump, load that after the restore`;
+}
+
+/** The sentences for the plan of a restore. Claims with the same remark share one. */
+export function listConsistencyNotes(held: readonly ConsistencyRecord[]): readonly string[] {
+  return [...groupBy(held, (one) => describeRestoredConsistency(one) ?? "")].flatMap(([remark, group]) =>
+    remark === "" ? [] : `The backup of ${group.map(({ claim }) => claim).join(", ")} is ${remark}.`,
+  );
+}
