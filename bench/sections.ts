@@ -6,6 +6,7 @@ import { diffSection } from "./diff.ts";
 import { failoverSection } from "./failover.ts";
 import { ghostsSection } from "./ghosts.ts";
 import { helpSection } from "./help.ts";
+import { momentSection } from "./moment.ts";
 import { movesSection } from "./moves.ts";
 import { reconcileSection } from "./reconcile.ts";
 import { recoverySection } from "./recovery.ts";
@@ -41,5 +42,6 @@ export const sections: readonly Section[] = [
   dashboardSection,
   upgradeSection,
   volumesSection,
+  momentSection,
   recoverySection,
 ];
