@@ -13,11 +13,12 @@ const MOODS: Readonly<Record<ClaimState["protection"], Mood>> = {
 
 const rank = ({ protection }: ClaimState) => Object.keys(MOODS).indexOf(protection);
 
-function chooseMood({ protection, reason, finding, overdue }: ClaimState): Mood {
-  if (finding !== undefined) return MOODS.unprotected;
-  return protection === "backed-up" && (reason !== undefined || overdue === true)
-    ? "warning"
-    : MOODS[protection];
+function chooseMood(state: ClaimState): Mood {
+  const { protection, reason, finding, overdue, pointInTime, inconsistentDatabase } = state;
+  if ((finding ?? inconsistentDatabase) !== undefined) return MOODS.unprotected;
+  if (protection !== "backed-up") return MOODS[protection];
+  if (reason !== undefined || overdue === true || pointInTime === false) return "warning";
+  return pointInTime === true ? MOODS[protection] : MOODS.unknown;
 }
 
 interface ClaimsProps {

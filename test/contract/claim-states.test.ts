@@ -29,7 +29,16 @@ vi.mock(import("../../src/features/status/examination.ts"), async (load) => ({
 
 const DATA = { claim: "shop/data", volume: ON_NODE };
 const FILMS = { claim: "media/films", volume: ON_SHARE };
-const HELD = { claim: DATA.claim, node: "a", disk: "1", snapshot: "1", bytes: 1, files: 1, hook: false };
+const HELD = {
+  claim: DATA.claim,
+  node: "a",
+  disk: "1",
+  snapshot: "1",
+  bytes: 1,
+  files: 1,
+  hook: false,
+  consistency: { pointInTime: true },
+};
 const DECIDED = 'backup: { keep: 9, volumes: { include: ["*/*"], exclude: ["class:nfs"] } }';
 
 /** A healthy cluster without `storage`. @param section without one, castle init writes castle.yaml */
@@ -74,12 +83,12 @@ async function prepare(claims: readonly StubClaim[], section?: string) {
     return join(storage.description, name);
   };
   const expectOutput = async (command: string, exit: number, ...texts: readonly (string | RegExp)[]) => {
-    const result = await run(command);
+    const result = await run(...command.split(" "));
     for (const text of texts) expect(result.stdout + result.stderr).toMatch(text);
     expect(result.exit ?? 0).toBe(exit);
   };
   const ask = async (command: string): Promise<unknown> =>
-    JSON.parse((await run(command, "-o", "json")).stdout);
+    JSON.parse((await run(...command.split(" "), "-o", "json")).stdout);
   return { server, addBackup, expectOutput, ask };
 }
 
@@ -168,6 +177,47 @@ it("reports a claim that has lost its data", async () => {
   await addBackup(3, "cluster", { held: [{ ...HELD, snapshot: "2" }] });
   await expectOutput("health", 3, /lost most of its data.*\n.*castle volumes restore shop\/data --from/);
   await expectOutput("volumes", 3, "most of its data was gone at its last backup; last copied 3 hours ago");
+});
+
+const CHANGED = { pointInTime: false, reason: "something else writes to it" };
+
+it.each([
+  [CHANGED, "not a point-in-time copy, because something else writes to it"],
+  [undefined, "not known to be a point-in-time copy"],
+])("only remarks on a copy with the record %j, until the next backup", async (consistency, remark) => {
+  const { addBackup, expectOutput, ask } = await prepare([DATA], DECIDED);
+  await addBackup(3, "cluster", { held: [{ ...HELD, consistency }] });
+  for (const command of ["volumes", "health", "backup list"])
+    await expectOutput(command, 0, new RegExp(`shop/data.*backed up.*${remark}`));
+  expect(await ask("volumes")).toMatchObject({ volumes: [{ remark }], warnings: [] });
+  expect(await ask("health")).toMatchObject({ healthy: true, claims: [{ remark }] });
+  await addBackup(2, "cluster", {
+    held: [{ ...HELD, snapshot: "2", consistency: { pointInTime: true, pausedMs: 9 } }],
+  });
+  await expectOutput("volumes", 0, /2 hours ago, verified$/m);
+  await expectOutput("backup list", 0, /shop\/data: backed up$/m, /, 1 not (?:known to be )?point-in-time$/m);
+  expect(JSON.stringify(await ask("health"))).not.toContain("point-in-time");
+});
+
+it("reports a database that was not copied at one moment, also if its backup is overdue", async () => {
+  const { addBackup, expectOutput, ask } = await prepare([DATA], DECIDED);
+  const consistency = { ...CHANGED, databases: ["SQLite"] };
+  const advice = /backup of shop\/data may be corrupt.*castle.dev\/backup-stop: "true"/;
+  await addBackup(30, "cluster", { held: [{ ...HELD, consistency }] });
+  await expectOutput("health", 3, advice, "has no backup from the last 26 hours");
+  await addBackup(3, "cluster", { held: [{ ...HELD, snapshot: "2", consistency }] });
+  await expectOutput("health", 3, advice);
+  await expectOutput("volumes", 3, advice, /shop\/data .*not a point-in-time copy of its SQLite database/);
+  expect(await ask("volumes")).toMatchObject({
+    volumes: [{ pointInTime: false, inconsistentDatabase: { message: expect.stringMatching(advice) } }],
+  });
+});
+
+it("has no finding about the last copy of a database that is now excluded", async () => {
+  const { addBackup, expectOutput } = await prepare([DATA], "backup: { volumes: { exclude: [shop/*] } }");
+  await addBackup(3, "cluster", { held: [{ ...HELD, consistency: { ...CHANGED, databases: ["SQLite"] } }] });
+  await expectOutput("volumes", 0, /excluded/);
+  await expectOutput("health", 0);
 });
 
 it("does not call a claim backed up that was created again, or whose snapshot is gone", async () => {

@@ -1,4 +1,5 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { describeRestoredConsistency } from "../../cluster/backup/files/consistency.ts";
 import type { HeldVolume } from "../../cluster/backup/files/contents.ts";
 import { findEarlierCopy } from "../../features/restore/complete-backup.ts";
 import { formatEmptyClaims } from "../../features/restore/empty-claims.ts";
@@ -103,8 +104,10 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
   });
 });
 
-function describeVolume({ claim, bytes }: HeldVolume, restored: VolumesToRestore | undefined) {
-  return { claim, bytes, taken: restored && findEarlierCopy(restored, claim)?.taken };
+function describeVolume(volume: HeldVolume, restored: VolumesToRestore | undefined) {
+  const { claim, bytes } = volume;
+  const taken = restored && findEarlierCopy(restored, claim)?.taken;
+  return { claim, bytes, taken, remark: describeRestoredConsistency(volume) };
 }
 
 function formatVolumeResults(
@@ -118,9 +121,10 @@ function formatVolumeResults(
   };
   return [
     ...results.map(({ source, node, action }) => {
-      const { taken } = describeVolume(source, restored);
+      const { taken, remark } = describeVolume(source, restored);
       const from = taken === undefined || action === "kept" ? "" : `, from the earlier backup of ${taken}`;
-      return `Volume ${source.claim} was ${outcomes[action]} ${node}${from}.`;
+      const doubt = remark === undefined || action === "kept" ? "" : ` The backup is ${remark}.`;
+      return `Volume ${source.claim} was ${outcomes[action]} ${node}${from}.${doubt}`;
     }),
     ...(results.some(
       ({ action, source }) => action === "kept" && restored?.held.some(({ claim }) => claim === source.claim),

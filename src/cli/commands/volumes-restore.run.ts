@@ -1,3 +1,4 @@
+import { describeRestoredConsistency } from "../../cluster/backup/files/consistency.ts";
 import {
   cancelVolumeRestore,
   restoreVolume,
@@ -36,10 +37,12 @@ export const runVolumeRestore = createClusterCommand(async (context, flags: Rest
     options,
   );
   const { bytes, backup, taken } = source;
+  const remark = describeRestoredConsistency(source);
+  const doubt = remark === undefined ? "" : `. The backup is ${remark}`;
   return createResult({
     kind: "VolumeRestored",
-    data: { castle, claim, dryRun, bytes, node, backup, taken, replaced, pods, warnings },
-    text: dryRun ? `This would ${what}` : `${claim} on ${node} was restored from ${state}`,
+    data: { castle, claim, dryRun, bytes, node, backup, taken, replaced, pods, remark, warnings },
+    text: dryRun ? `This would ${what}` : `${claim} on ${node} was restored from ${state}${doubt}`,
   });
 });
 

@@ -30,6 +30,7 @@ function createCopy(day: string, more: Partial<Copy> = {}): Copy {
     node: "attic",
     disk: "1",
     hook: false,
+    consistency: { pointInTime: true },
     source,
     ...size,
     snapshot: sha256(day),
@@ -239,4 +240,15 @@ it("restores exactly the saved snapshot, also if a database has an archive, or i
     effects: [],
     notes: [expect.stringContaining("lacks the snapshot")],
   });
+});
+
+it("says, also with --yes, that a copy is not of one moment, and what to do about a dump", async () => {
+  const consistency = { pointInTime: false, reason: "it changed" };
+  const { notes, differences } = await plan([createCopy("2027-01-02", { consistency, hook: true })]);
+  expect(differences).toEqual([
+    expect.stringMatching(
+      /^The backup of home\/photos is not a point-in-time copy, because it changed.*dump/,
+    ),
+  ]);
+  expect(notes).toEqual(expect.arrayContaining([...differences]));
 });

@@ -4,6 +4,7 @@ import { ignoreFailure } from "../../support/errors/failure.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { type Effect, findRestore, hasEffect, selectAffected } from "../infrastructure/effects.ts";
 import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
+import { listConsistencyNotes } from "../backup/files/consistency.ts";
 import {
   findEtcdWithoutClaims,
   findSave,
@@ -138,7 +139,12 @@ export function describeDecisions(
         : undefined;
     if (fate !== undefined) fates.set(fate, [...(fates.get(fate) ?? []), decision.claim]);
   }
-  const warnings = [...new Set(decisions.flatMap((one) => one.warnings ?? []))];
+  const warnings = [
+    ...new Set(decisions.flatMap((one) => one.warnings ?? [])),
+    ...listConsistencyNotes(
+      decisions.flatMap(({ claim, copy }) => (copy === undefined ? [] : { ...copy, claim })),
+    ),
+  ];
   const overwritten = effects.flatMap((one) =>
     one.kind === "overwrite-volume" && !one.folder ? one.claim : [],
   );

@@ -13,12 +13,15 @@ const LABELS = {
 
 /** For example "backed up 3 hours ago, verified". */
 export function describeProtection(state: ClaimState, now: Date): string {
-  const { protection, reason, backup } = state;
+  const { protection, reason, remark, backup } = state;
   if (protection !== "backed-up" || backup === undefined)
     return reason === undefined ? LABELS[protection] : `${LABELS[protection]}: ${reason}`;
-  if (state.finding !== undefined) return `${reason}; last copied ${formatAge(backup.taken, now)}`;
-  const text = `${LABELS[protection]} ${formatAge(backup.taken, now)}, ${describeVerification(state, now)}`;
-  return reason === undefined ? text : `${text}; ${reason}`;
+  const age = formatAge(backup.taken, now);
+  const clauses =
+    state.finding === undefined
+      ? [`${LABELS[protection]} ${age}, ${describeVerification(state, now)}`, remark, reason]
+      : [reason, `last copied ${age}`, remark];
+  return clauses.filter((clause) => clause !== undefined).join("; ");
 }
 
 function describeVerification({ backup, verified }: ClaimState, now: Date): string {

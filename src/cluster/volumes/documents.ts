@@ -14,6 +14,15 @@ export const claimState = z.object({
     .object({ message: z.string(), hint: z.string() })
     .optional()
     .describe("It has lost most of its data, or its newest snapshot is missing"),
+  pointInTime: z
+    .boolean()
+    .optional()
+    .describe("Its newest backup is the state of one moment; absent if unknown"),
+  remark: z.string().optional().describe("Set unless that backup is known to be a point-in-time copy"),
+  inconsistentDatabase: z
+    .object({ message: z.string(), hint: z.string() })
+    .optional()
+    .describe("It has a database, and its newest backup is not a point-in-time copy"),
   backup: z
     .object({ name: z.string(), taken: z.string().describe("ISO 8601, UTC") })
     .optional()

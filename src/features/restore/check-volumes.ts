@@ -1,3 +1,4 @@
+import { listConsistencyNotes } from "../../cluster/backup/files/consistency.ts";
 import type { BackupVolumes, HeldVolume } from "../../cluster/backup/files/contents.ts";
 import { findFullerCopy, listCopies } from "../../cluster/backup/files/copies.ts";
 import { isSelectable } from "../../cluster/backup/files/origin.ts";
@@ -189,6 +190,7 @@ export function formatVolumePlan(volumes: CheckedVolumes | undefined): readonly 
     volumes.overwrite
       ? "They replace the data on the disks."
       : "Volumes that have lost their data are restored. The others keep their data, unless you add --overwrite-volumes.",
+    ...listConsistencyNotes(volumes.held),
   ];
 }
 

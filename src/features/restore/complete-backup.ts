@@ -100,14 +100,14 @@ function listLacking(
 }
 
 /** The claim may have moved to another node or class since the copy, and a database may have other instances. */
-function adaptCopy(
+export function adaptCopy(
   copy: Copy,
   { claim, nodes, storageClass = STORAGE_CLASS }: LackingClaim,
   covers: string[],
 ): HeldVolume {
-  const { disk, snapshot, bytes, diskBytes, files, hook, source } = copy;
+  const { disk, snapshot, bytes, diskBytes, files, hook, stopped, consistency, source } = copy;
   const node = nodes.includes(copy.node) ? copy.node : (nodes[0] ?? copy.node);
-  const volume = { claim, node, disk, snapshot, bytes, diskBytes, files, hook, covers };
+  const volume = { claim, node, disk, snapshot, bytes, diskBytes, files, hook, stopped, consistency, covers };
   if (source === undefined && storageClass === STORAGE_CLASS) return volume;
   return { ...volume, source: { method: "files", ...source, storageClass } };
 }

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { remarkShape } from "../../cluster/backup/files/consistency.ts";
 import { name, place, taken } from "../backup/documents.ts";
 import { type Infer, warnings } from "../../support/documents.ts";
 
@@ -41,6 +42,7 @@ export const restoreDocuments = {
               .enum(["restored", "kept", "replaced"])
               .optional()
               .describe("kept, replaced: a disk still had data for the claim"),
+            remark: remarkShape,
           }),
         )
         .optional()

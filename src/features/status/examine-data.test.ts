@@ -1,10 +1,11 @@
 import { expect, it } from "vitest";
+import { healthyExamination } from "../../../test/fixtures/examination/healthy.ts";
 import { fortress } from "../../../test/fixtures/talos/castle.ts";
 import { PersistentVolumeClaims } from "../../clients/kubernetes/model/storage.ts";
 import { NOT_READ } from "../../cluster/backup/volumes/claim-states.ts";
 import type { ClaimState } from "../../cluster/volumes/documents.ts";
 import { resolveBackup } from "../../spec/resolve-platform.ts";
-import { judgeData } from "../doctor/checks/volume-backups.ts";
+import { judgeData, volumeBackups } from "../doctor/checks/volume-backups.ts";
 import { isOverdue } from "./examine-data.ts";
 
 const NOW = new Date("2026-06-01T12:00:00Z");
@@ -36,4 +37,26 @@ it.each([
   expect(judgeData({ castle: fortress, at: NOW, backups: { unreachable: "no response" }, volumes })).toEqual(
     verdict,
   );
+});
+
+it("notes a copy that is not of one moment, and has a finding only if it has a database", () => {
+  const share = {
+    claim: "home/share",
+    protection: "backed-up",
+    ...copied(3),
+    remark: "not a point-in-time copy",
+  } as const;
+  const database = {
+    ...share,
+    claim: "home/db",
+    inconsistentDatabase: { message: "may be corrupt", hint: "stop it" },
+  };
+  const volumes = { claims: [share, database], holds: [], hostFolders: [] };
+  const examination = { ...healthyExamination(), at: NOW, volumes };
+  expect(volumeBackups.explainLimit?.(examination)).toBe(
+    "home/share (backed up 3 hours ago, not verified; not a point-in-time copy)",
+  );
+  expect(judgeData(examination)).toEqual([
+    { severity: "warning", object: "Volume home/db", message: "may be corrupt", fix: "stop it" },
+  ]);
 });

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { remarkShape } from "../../cluster/backup/files/consistency.ts";
 import { claim, claimState } from "../../cluster/volumes/documents.ts";
 import { type Infer, warnings } from "../../support/documents.ts";
 
@@ -54,6 +55,7 @@ export const volumeDocuments = {
       dryRun: z.boolean().describe("Nothing was changed"),
       replaced: z.boolean().describe("The claim may have had data"),
       pods: z.array(z.string()).describe("Stopped for the restore"),
+      remark: remarkShape,
       warnings,
     })
     .describe("castle volumes restore"),

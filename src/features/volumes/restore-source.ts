@@ -43,18 +43,21 @@ export async function openSource(
   return { backup: locateBackup(source), copies, held, definitions, source, outdated };
 }
 
-/** Opens each snapshot that the plan writes, and warns of those that have lost most of their data. */
+/** Opens and returns the snapshots that the plan writes, and warns of those that have lost most of their data. */
 export async function checkSources(
   { report }: CastleContext,
   { held, copies }: Awaited<ReturnType<typeof openSource>>,
   effects: readonly Effect[],
-): Promise<void> {
-  for (const copy of held) {
-    if (!effects.some((one) => one.kind === "restore-volume" && one.snapshot === copy.snapshot)) continue;
+): Promise<readonly HeldVolume[]> {
+  const written = held.filter(({ snapshot }) =>
+    effects.some((one) => one.kind === "restore-volume" && one.snapshot === snapshot),
+  );
+  for (const copy of written) {
     await assertSnapshotsExist(copy.repository, [copy.snapshot]);
     const fuller = findFullerCopy(copies, copy);
     if (fuller !== undefined) report({ type: "warning", message: fuller.message, hint: fuller.hint });
   }
+  return written;
 }
 
 async function findNewest(

@@ -1,6 +1,7 @@
 import { find } from "../../clients/kubernetes/model/read.ts";
 import { PersistentVolumeClaims } from "../../clients/kubernetes/model/storage.ts";
 import { awaitCopy, endWaiting } from "../../cluster/backup/files/awaited-copies.ts";
+import { listConsistencyNotes } from "../../cluster/backup/files/consistency.ts";
 import { cancelRestore, planCancellation } from "../../cluster/backup/recovery/cancel-restore.ts";
 import { openVolumeRepository } from "../../cluster/backup/recovery/open-repository.ts";
 import type { RecoveryRun } from "../../cluster/backup/recovery/recovery-run.ts";
@@ -56,7 +57,8 @@ export async function restoreVolume(context: CastleContext, name: string, option
         const { claim, claims, place, replaced, effects } = method;
         const pods = [...new Set((await listStoppablePods(access, claims)).map(({ pod }) => pod))];
         const { source } = backup;
-        await checkSources(context, backup, effects);
+        const copies = await checkSources(context, backup, effects);
+        const notes = [...(method.notes ?? []), ...listConsistencyNotes(copies)];
         const state = `the backup${claim === source.claim ? "" : ` of ${source.claim}`} taken at ${source.taken} (${formatBytes(source.bytes)})`;
         const names = claims.map(formatClaim).filter((one) => isOverwritten(effects, one));
         const what = [
@@ -65,7 +67,7 @@ export async function restoreVolume(context: CastleContext, name: string, option
             : `restore ${claim} to ${place} from ${state}`,
           ...(pods.length === 0 ? [] : [`restart ${pods.join(", ")}`]),
         ].join(", and ");
-        return { ...backup, ...method, pods, state, what, question: replaced ? what : undefined };
+        return { ...backup, ...method, notes, pods, state, what, question: replaced ? what : undefined };
       },
       apply: async (access, { write, source: { repository }, held, effects }, run) => {
         const restores = effects.filter((one) => one.kind === "restore-volume");

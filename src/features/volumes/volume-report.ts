@@ -38,7 +38,7 @@ const FORMER_FOLDER = "the claim now has a volume of another class, and backups 
 
 /**
  * Lists the claims of every storage class, and the data that has no claim, each with its state in the backups.
- * `hasFindings` is set if a volume needs repair; a claim without a backup only gets a warning.
+ * `hasFindings` is set if a volume needs repair, or its database's backup may be corrupt; a claim without a backup only gets a warning.
  */
 export async function reportVolumes(context: CastleContext) {
   const selection = context.castle.backup.volumes;
@@ -64,6 +64,7 @@ export async function reportVolumes(context: CastleContext) {
     ...overview.unreadable.map(({ error: { message, hint = "castle health" } }) => ({ message, hint })),
     ...volumes.flatMap((volume) => describeFinding(volume) ?? []),
     ...rows.flatMap(({ finding }) => finding ?? []),
+    ...rows.flatMap(({ inconsistentDatabase }) => inconsistentDatabase ?? []),
     ...others
       .filter(({ state }) => state === "missing")
       .map(({ claim }) => ({

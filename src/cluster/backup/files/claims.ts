@@ -1,24 +1,32 @@
 import { z } from "zod";
-import type { BackupVolumes } from "./contents.ts";
+import type { Infer } from "../../../support/documents.ts";
+import { describeConsistency, remarkShape } from "./consistency.ts";
+import { type BackupVolumes, heldShape } from "./contents.ts";
 
 export const claimShape = z.object({
   claim: z.string().meta({ description: "NAMESPACE/CLAIM" }),
   state: z.enum(["backed-up", "excluded", "unprotected"]),
   detail: z.string().optional().meta({ description: "How it is backed up, or why it is not" }),
+  consistency: heldShape.shape.consistency,
+  remark: remarkShape,
 });
 
 /** Whether one backup has a claim's data. */
-export type BackupClaim = Readonly<z.infer<typeof claimShape>>;
+export type BackupClaim = Infer<typeof claimShape>;
 
 export const STATE_NAMES = { "backed-up": "backed up", excluded: "excluded", unprotected: "not protected" };
 
 /** The claims that a backup has or leaves out. Those that could not be read are in `volumes.missing`. */
 export function listClaims(volumes: BackupVolumes | undefined): readonly BackupClaim[] {
   return [
-    ...(volumes?.held ?? []).flatMap(({ claim, source, covers = [] }): BackupClaim[] => [
-      { claim, state: "backed-up", detail: source?.method === "base-backup" ? "base backup" : undefined },
-      ...covers.map((other): BackupClaim => ({ claim: other, state: "backed-up", detail: `with ${claim}` })),
-    ]),
+    ...(volumes?.held ?? []).flatMap((held): BackupClaim[] => {
+      const { claim, source, consistency, covers = [] } = held;
+      const common = { state: "backed-up", consistency, remark: describeConsistency(held) } as const;
+      return [
+        { claim, ...common, detail: source?.method === "base-backup" ? "base backup" : undefined },
+        ...covers.map((other) => ({ claim: other, ...common, detail: `with ${claim}` })),
+      ];
+    }),
     ...(volumes?.foreign ?? []).map(describeOmitted),
   ];
 }

@@ -1,3 +1,4 @@
+import { z } from "zod";
 import { groupBy } from "../../../support/group-by.ts";
 import type { HeldVolume } from "./contents.ts";
 
@@ -5,6 +6,12 @@ import type { HeldVolume } from "./contents.ts";
 
 export type ConsistencyRecord = Pick<HeldVolume, "claim" | "source" | "stopped" | "consistency"> &
   Partial<Pick<HeldVolume, "hook">>;
+
+/** The JSON field for `describeConsistency`. */
+export const remarkShape = z
+  .string()
+  .optional()
+  .describe("Set unless the backup is known to be a point-in-time copy");
 
 export interface DatabaseFinding {
   readonly message: string;
@@ -46,6 +53,11 @@ export function describeRestoredConsistency(held: ConsistencyRecord): string | u
   return remark === undefined || held.hook !== true
     ? remark
     : `${remark}. Its files may be inconsistent: if its backup command wrote a dump, load that after the restore`;
+}
+
+/** Adds a remark to a claim's line. */
+export function addRemark(line: string, remark: string | undefined): string {
+  return remark === undefined ? line : `${line}; ${remark}`;
 }
 
 /** The sentences for the plan of a restore. Claims with the same remark share one. */

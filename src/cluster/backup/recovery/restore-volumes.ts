@@ -1,4 +1,5 @@
 import { posix } from "node:path";
+import { addRemark, describeRestoredConsistency } from "../files/consistency.ts";
 import type { HeldVolume } from "../files/contents.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
@@ -150,7 +151,7 @@ async function download(session: RestoreSession, restore: VolumeRestore): Promis
         throw explainFailure(restore, error);
       },
     );
-    return { detail: formatBytes(source.bytes) };
+    return { detail: addRemark(formatBytes(source.bytes), describeRestoredConsistency(source)) };
   });
 }
 

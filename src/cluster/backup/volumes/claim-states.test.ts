@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { describeProtection } from "../../volumes/claim-text.ts";
 import { findClaimState } from "./claim-states.ts";
 
 const claim = "default/photos";
@@ -20,4 +21,26 @@ it("names both reasons if a moved cluster cannot read a claim that only its form
   expect(findClaimState({ claim, choice: "included" }, backups).reason).toBe(
     "that backup is from another origin, cluster ID 12345678 on proxmox:old; the newest backup could not read it",
   );
+});
+
+it.each([
+  [{ pointInTime: true }, "", false],
+  [undefined, "; not known to be a point-in-time copy", false],
+  [{ pointInTime: false, reason: "it changed" }, "; not a point-in-time copy, because it changed", false],
+  [{ pointInTime: false, databases: ["SQLite"] }, "; not a point-in-time copy of its SQLite database", true],
+])("describes the newest copy with the record %j", (consistency, remark, isFinding) => {
+  const held = { claim, snapshot: "a", bytes: 1, files: 1, node: "worker" };
+  const backups = [
+    buildBackup(2, "proxmox:new", { held: [{ ...held, consistency }] }),
+    buildBackup(1, "proxmox:new", {
+      held: [{ ...held, consistency: { pointInTime: false, databases: ["MongoDB"] } }],
+    }),
+  ];
+  const state = findClaimState({ claim, choice: "included" }, backups);
+  expect(describeProtection(state, new Date("2027-01-05"))).toBe(
+    `backed up 3 days ago, not verified${remark}`,
+  );
+  expect(state.pointInTime).toBe(consistency?.pointInTime);
+  expect(state.inconsistentDatabase !== undefined).toBe(isFinding);
+  expect(findClaimState({ claim, choice: "excluded" }, backups).inconsistentDatabase).toBeUndefined();
 });

@@ -1,3 +1,4 @@
+import { describeConsistency, describeInconsistentDatabase } from "../files/consistency.ts";
 import { describeSize, findLoss, mergeCopies, type StoredCopy } from "../files/copies.ts";
 import { describeOrigin, isSameOrigin } from "../files/origin.ts";
 import type { StoredBackup } from "../files/stored-backups.ts";
@@ -45,12 +46,23 @@ export function findClaimState(
     return { ...found, protection: choice, reason: reason ?? "backup.volumes does not select it" };
   if (backups === undefined)
     return { ...found, protection: "unknown", reason: "the backups cannot be listed" };
-  const protection = current.length > 0 ? "backed-up" : "selected";
+  const state = { ...found, ...judgeCurrent(current) };
   const problem = judgeCopies(all, listed, newest);
-  if (problem !== undefined) return { ...found, protection, ...problem };
-  if (newest !== undefined && current.length === 0)
-    return { ...found, protection, ...judgeRecreated(subject, newest) };
-  return { ...found, protection, ...judgeNewest(claim, backups, newest) };
+  if (problem !== undefined) return { ...state, ...problem };
+  if (newest !== undefined && current.length === 0) return { ...state, ...judgeRecreated(subject, newest) };
+  return { ...state, ...judgeNewest(claim, backups, newest) };
+}
+
+/** @param current the copies of the claim as it exists now, newest first */
+function judgeCurrent([copy]: readonly StoredCopy[]) {
+  if (copy === undefined) return { protection: "selected" } as const;
+  const remark = describeConsistency(copy);
+  return {
+    protection: "backed-up",
+    pointInTime: remark === undefined || copy.consistency?.pointInTime,
+    remark,
+    inconsistentDatabase: describeInconsistentDatabase(copy),
+  } as const;
 }
 
 /** @param listed the claim's copies, of which `newest` is the first that exists */

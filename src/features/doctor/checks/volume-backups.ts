@@ -26,9 +26,10 @@ export const volumeBackups: Check = {
     if (examination.castle.backup.isOff === true) return undefined;
     const groups = new Map<string, readonly string[]>();
     for (const state of listClaims(examination)) {
-      const { protection, reason, finding, overdue } = state;
+      const { protection, reason, remark, finding, inconsistentDatabase, overdue } = state;
       if (protection === "unprotected" || protection === "unknown" || finding !== undefined) continue;
-      if (reason === undefined && (protection === "backed-up" || overdue === true)) continue;
+      const note = reason ?? (inconsistentDatabase === undefined ? remark : undefined);
+      if (note === undefined && (protection === "backed-up" || overdue === true)) continue;
       const text = describeProtection(state, examination.at);
       groups.set(text, [...(groups.get(text) ?? []), state.claim]);
     }
@@ -47,6 +48,9 @@ export function judgeData(examination: DataExamination): Verdict {
   const findings = [
     ...losses,
     ...listOverdue(claims, castle.backup.maxAgeHours),
+    ...claims.flatMap(({ claim, inconsistentDatabase: found }) =>
+      found === undefined ? [] : warningFinding(`Volume ${claim}`, found.message, found.hint),
+    ),
     ...claims
       .filter(({ protection }) => protection === "unprotected")
       .map((state) => warningFinding(`Volume ${state.claim}`, describeProtection(state, at), SELECTION_HINT)),

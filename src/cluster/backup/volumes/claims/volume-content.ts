@@ -1,3 +1,4 @@
+import { addRemark, describeRestoredConsistency } from "../../files/consistency.ts";
 import type { StoredCopy } from "../../files/copies.ts";
 import { CastleError } from "../../../../support/errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../../../support/errors/failure.ts";
@@ -248,6 +249,8 @@ export async function writeContent(
       'sync -f .; mv ".castle-incoming/$1" .castle-complete; settle',
     ];
     await change(steps.filter(Boolean).join("\n"));
-    return { detail: `${formatBytes(copy.bytes)} from ${copy.taken}` };
+    return {
+      detail: addRemark(`${formatBytes(copy.bytes)} from ${copy.taken}`, describeRestoredConsistency(copy)),
+    };
   });
 }
