@@ -80,6 +80,7 @@ async function addBackups(storage: BackupStorage, now: Date): Promise<void> {
     bytes: 1,
     files: 1,
     hook: false,
+    consistency: { pointInTime: true },
   };
   for (const hours of [1, 3, 27]) {
     const name = backupFileName({ castle: "home", taken: new Date(now.getTime() - hours * 3_600_000) });

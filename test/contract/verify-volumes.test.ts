@@ -47,7 +47,7 @@ async function backUpVolumes(sh: (script: string) => Promise<string>): Promise<B
   };
   const stream = "--stdin-filename $SHOP/db-1/base.tar --stdin-from-command -- head -c 1000000 /dev/urandom";
   const held = [
-    await backUp("files", "files", "$SHOP/files"),
+    { ...(await backUp("files", "files", "$SHOP/files")), consistency: { pointInTime: true } },
     { ...(await backUp("db-1", "base-backup", stream)), covers: ["shop/db-2"] },
   ];
   const foreign = [
