@@ -27,6 +27,7 @@ const commonNames = {
   dash: ["bash"],
   mount: ["util-linux"],
   procps: ["procps-ng"],
+  sqlite3: ["sqlite"],
   "xz-utils": ["xz"],
   ovmf: ["edk2-ovmf"],
   "qemu-utils": ["qemu-img"],

@@ -56,6 +56,9 @@ const debian = tarWith(tool("xz", "xz-utils"));
 /** Tools for unpacking image layers and Debian packages. */
 export const unpackTools: readonly ToolRequirement[] = [...tarWith(tool("gzip")), ...debian];
 
+/** Checks the databases of a restored backup. */
+export const sqliteTool: ToolRequirement = tool("sqlite3");
+
 export const gitTool: ToolRequirement = tool("git");
 
 /**

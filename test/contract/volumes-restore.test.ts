@@ -119,7 +119,11 @@ describe.skipIf(!canRunLab)("volumes from a real restic repository", { timeout: 
   it("are verified, unless a pack is damaged or files are missing", async () => {
     const { sh, held, repository, folder } = await backUp(`.${DISK_PATH}`);
     const proof = { ...run, repository, restic, folder, env: { RESTIC_PASSWORD_FILE: "/nonexistent" } };
-    expect(await verifyVolumes(proof, held)).toEqual({ same: ["shop/large", "shop/small"], failed: [] });
+    expect(await verifyVolumes(proof, held)).toEqual({
+      same: ["shop/large", "shop/small"],
+      failed: [],
+      databases: { checked: 0, damaged: [], unchecked: [] },
+    });
 
     await sh(DAMAGE);
     const { failed } = await verifyVolumes(

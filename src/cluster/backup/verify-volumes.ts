@@ -17,11 +17,32 @@ import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { volumePath } from "../../manifests/platform/storage/layout.ts";
 import { parseHeldClaim } from "./volumes/restore-plan.ts";
 import { createTarCounter } from "./count-tar.ts";
+import {
+  type CheckedDatabase,
+  createDatabaseFinder,
+  DAMAGED_DATABASE_HINT,
+  type DatabaseRun,
+  type DatabasesVerification,
+  describeDamage,
+  describeDatabases,
+  type RestoredFile,
+  summarizeDatabases,
+  verifyDatabase,
+} from "./verify-databases.ts";
+import { quoteFileName } from "../../support/quote.ts";
+
+interface FailedVolume {
+  readonly claim: string;
+  readonly reason: string;
+  readonly hint?: string;
+}
 
 export interface VolumesVerification {
   /** The claims whose data is intact. */
   readonly same: readonly string[];
-  readonly failed: readonly { readonly claim: string; readonly reason: string }[];
+  readonly failed: readonly FailedVolume[];
+  /** Undefined if the files were only read. */
+  readonly databases?: DatabasesVerification | undefined;
 }
 
 export interface LocalRestic extends Pick<CastleRun, "report" | "signal"> {
@@ -32,7 +53,7 @@ export interface LocalRestic extends Pick<CastleRun, "report" | "signal"> {
   readonly step?: string;
 }
 
-interface VerificationRun extends LocalRestic {
+interface VerificationRun extends LocalRestic, Pick<DatabaseRun, "hasSqlite"> {
   /** Needs room for the largest volume, and root on Linux. Undefined: the files are read, but not written. */
   readonly folder: string | undefined;
 }
@@ -43,7 +64,7 @@ const PROGRESS_BYTES = 64 * 1024 ** 2;
 
 /**
  * Restores or reads one volume after the other on this machine. restic compares each file with the hashes that were taken
- * from the original.
+ * from the original, and SQLite checks the restored databases.
  * @throws CastleError backup/place, command/disk-full and others that say nothing about the backup
  */
 export async function verifyVolumes(
@@ -51,24 +72,40 @@ export async function verifyVolumes(
   held: readonly HeldVolume[],
 ): Promise<VolumesVerification> {
   const same: string[] = [];
-  const failed: VolumesVerification["failed"][number][] = [];
+  const failed: FailedVolume[] = [];
+  const checks: CheckedDatabase[] = [];
   const title = `Volumes ${run.folder === undefined ? "read" : "restored"} and compared`;
   await runStep(run.report, { id: STEP_ID, title }, async () => {
     for (const volume of held) {
-      const reason = await findDifference(run, volume);
-      if (reason === undefined) same.push(volume.claim);
-      else failed.push({ claim: volume.claim, reason });
+      const { claim } = volume;
+      const reason = await findDifference(run, volume, (check) => checks.push(check));
+      const damage = describeDamage(checks.filter((check) => check.claim === claim));
+      if (reason !== undefined) failed.push({ claim, reason });
+      else if (damage === undefined) same.push(claim);
+      else failed.push({ claim, reason: damage, hint: DAMAGED_DATABASE_HINT });
     }
-    return { detail: `${same.length} identical, ${failed.length} different`, incomplete: failed.length > 0 };
+    const damaged = failed.filter(({ hint }) => hint === DAMAGED_DATABASE_HINT).length;
+    const volumes = `${same.length} identical, ${failed.length - damaged} different${damaged === 0 ? "" : `, ${damaged} with a damaged database`}`;
+    const databases = describeDatabases(summarizeDatabases(checks));
+    return {
+      detail: databases === undefined ? volumes : `${volumes}; ${databases}`,
+      incomplete: failed.length > 0,
+    };
   });
-  return { same, failed };
+  return { same, failed, databases: run.folder === undefined ? undefined : summarizeDatabases(checks) };
 }
 
-async function findDifference(run: VerificationRun, volume: HeldVolume): Promise<string | undefined> {
+type OnDatabase = (check: CheckedDatabase) => void;
+
+async function findDifference(
+  run: VerificationRun,
+  volume: HeldVolume,
+  onDatabase: OnDatabase,
+): Promise<string | undefined> {
   try {
     const { files, bytes } = await (run.folder === undefined
       ? readFiles(run, volume)
-      : restoreFiles(run, volume));
+      : restoreFiles(run, volume, onDatabase));
     if (files === volume.files && bytes === volume.bytes) return undefined;
     return `it has ${files} readable files with ${bytes} bytes instead of ${volume.files} with ${volume.bytes}`;
   } catch (error) {
@@ -96,11 +133,27 @@ async function readFiles(run: VerificationRun, volume: HeldVolume) {
   return total;
 }
 
-async function restoreFiles(run: VerificationRun, volume: HeldVolume) {
+async function restoreFiles(run: VerificationRun, volume: HeldVolume, onDatabase: OnDatabase) {
   const scratch = await openScratch("proof", run.folder);
   try {
     await runLocalRestic(run, volume, [...buildRestoreArguments(volume, scratch.path), "--verify"]);
-    return await countFiles(Buffer.from(scratch.path));
+    const [total, databases] = [{ files: 0, bytes: 0 }, createDatabaseFinder()];
+    for await (const file of listFiles(Buffer.from(scratch.path))) {
+      total.files += 1;
+      total.bytes += file.stats.size;
+      await databases.inspect(file);
+    }
+    // Only now, because SQLite changes a database when it applies the journal.
+    const { claim } = volume;
+    for (const database of databases.list()) {
+      const file = posix.relative(
+        posix.join(scratch.path, parseHeldClaim(volume).name),
+        database.path.toString(),
+      );
+      run.report({ type: "progress", id: STEP_ID, message: `${claim}: checking ${quoteFileName(file)}` });
+      onDatabase({ claim, file, ...(await verifyDatabase(run, database)) });
+    }
+    return total;
   } catch (error) {
     if (!isFailure(error) || error.code !== "command/disk-full") throw error;
     throw new CastleError(error.code, {
@@ -178,14 +231,11 @@ async function spawnRestic(
 }
 
 /** Paths are bytes, because a file's name need not be valid UTF-8. */
-async function countFiles(folder: Buffer, total = { files: 0, bytes: 0 }): Promise<typeof total> {
+async function* listFiles(folder: Buffer): AsyncGenerator<RestoredFile> {
   for (const name of await readdir(folder, { encoding: "buffer" })) {
     const path = Buffer.concat([folder, Buffer.from("/"), name]);
     const stats = await lstat(path);
-    if (stats.isDirectory()) await countFiles(path, total);
-    if (!stats.isFile()) continue;
-    total.files += 1;
-    total.bytes += stats.size;
+    if (stats.isDirectory()) yield* listFiles(path);
+    if (stats.isFile()) yield { path, stats };
   }
-  return total;
 }

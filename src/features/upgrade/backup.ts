@@ -1,4 +1,5 @@
 import { describeLack, listClaims } from "../../cluster/backup/files/claims.ts";
+import { describeDatabases } from "../../cluster/backup/verify-databases.ts";
 import type { BackupLocation } from "../../cluster/context/backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { findRestic } from "../../cluster/context/programs.ts";
@@ -39,15 +40,19 @@ export function createBackupTools(
     explainUnverified: async () => summary?.reason,
     verify: async ({ castle, report, signal }) => {
       if (taken === undefined) throw new Error("a backup is taken before it is verified");
-      const verifying = { ...context, castle, report: asSubsteps("proof", report), signal };
+      // An upgrade that has begun asks no question, such as whether to install sqlite3.
+      const verifying = { ...context, castle, report: asSubsteps("proof", report), signal, ask: undefined };
       const withoutLab = await explainNoReadyLab(verifying);
       const verification = await verifyBackup(verifying, { installTools: false, timeout, withoutLab }, taken);
       assertVerified(taken, verification);
-      const { level, objects, claims } = verification;
+      const { level, objects, claims, volumes } = verification;
       summary = { proved: true, level, reason: level === "data" ? verification.reason : undefined, claims };
       const checked =
         level === "data" ? `data only, ${objects} objects read` : `${objects} of ${objects} objects restored`;
-      return { detail: `${checked}${describeLack(claims)}` };
+      const databases = volumes?.databases && describeDatabases(volumes.databases);
+      return {
+        detail: `${checked}${describeLack(claims)}${databases === undefined ? "" : `; ${databases}`}`,
+      };
     },
     summarize: async (castle, dryRun) => {
       if (!dryRun) return summary;
@@ -77,10 +82,14 @@ function assertVerified({ name }: BackupLocation, verification: Verification): v
   );
   if (verification.level === "cluster") {
     const { missing, changed } = verification.difference;
-    problems.unshift(`${missing.length} objects are missing and ${changed.length} differ`);
+    if (problems.length === 0 || missing.length + changed.length > 0)
+      problems.unshift(`${missing.length} objects are missing and ${changed.length} differ`);
   }
+  const advice =
+    verification.volumes?.failed.find(({ hint }) => hint !== undefined)?.hint ??
+    "castle backup verify --new takes a new backup and lists the objects";
   throw new CastleError("lifecycle/upgrade-blocked", {
     message: `Nothing was changed, because the backup ${name} failed verification: ${problems.join("; ")}`,
-    hint: "castle backup verify --new takes a new backup and lists the objects; --no-verify upgrades without verification",
+    hint: `${advice}; --no-verify upgrades without verification`,
   });
 }

@@ -11,7 +11,7 @@ import {
   writeProof,
 } from "../../../cluster/backup/files/stored-backups.ts";
 import { type BackupLocation, readBackup } from "../../../cluster/context/backups.ts";
-import type { CastleContext } from "../../../cluster/context/context.ts";
+import type { CastleContext, HostContext } from "../../../cluster/context/context.ts";
 import { findRestic } from "../../../cluster/context/programs.ts";
 import { loadUserIdentity } from "../../../cluster/context/secret-store.ts";
 import { type ObjectsVerification, verifyObjects } from "./verify-objects.ts";
@@ -29,6 +29,8 @@ import { isOptional } from "../../../parts/part.ts";
 import { findReleases } from "../../../parts/releases.ts";
 import { listForeignVolumes } from "../../../cluster/volumes/foreign.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
+import { offerTools } from "../../../cluster/context/prerequisites.ts";
+import { sqliteTool } from "../../../parts/tool-requirements.ts";
 import type { DrilledApplication } from "../documents.ts";
 
 interface RestoredCluster extends ObjectsVerification {
@@ -132,7 +134,7 @@ async function verifyContents(
   return {
     objects: history.objects,
     claims: await listAllClaims(context, backup, history),
-    volumes: await verifyHeldVolumes(context, storage, backup, reason === undefined),
+    volumes: await verifyHeldVolumes(context, options, storage, backup),
     ...(reason === undefined ? await restoreCluster(context, options, backup) : { level: "data", reason }),
   };
 }
@@ -187,9 +189,9 @@ async function listAllClaims(
 /** A volume that could not be backed up fails verification too. A save is not meant to have them all. */
 async function verifyHeldVolumes(
   context: CastleContext,
+  { installTools, withoutLab }: VerificationOptions,
   storage: BackupStorage,
   backup: BackupContents,
-  restores: boolean,
 ): Promise<VolumesVerification | undefined> {
   if (backup.manifest.volumes === undefined) return undefined;
   const { held, missing, save } = backup.manifest.volumes;
@@ -199,12 +201,31 @@ async function verifyHeldVolumes(
   }));
   if (held.length === 0) return { same: [], failed: gaps };
   const repository = await openRestoreSource(storage, backup, held);
-  const folder = restores ? (await castleHome(context.folder, context.castle.name)).folder : undefined;
-  const { same, failed } = await verifyVolumes(
-    { ...context, repository, folder, restic: await findRestic(context) },
+  const folder =
+    withoutLab === undefined ? (await castleHome(context.folder, context.castle.name)).folder : undefined;
+  let offer: Promise<boolean> | undefined;
+  const hasSqlite = () => (offer ??= offerSqlite(context, installTools));
+  const verification = await verifyVolumes(
+    { ...context, repository, folder, hasSqlite, restic: await findRestic(context) },
     held,
   );
-  return { same, failed: [...failed, ...gaps] };
+  return { ...verification, failed: [...verification.failed, ...gaps] };
+}
+
+/** Installs sqlite3 on request. Without it, the rest of the backup is still verified. @returns whether it is there */
+export async function offerSqlite(context: HostContext, install: boolean): Promise<boolean> {
+  try {
+    await offerTools(context, [sqliteTool], install);
+    return true;
+  } catch (error) {
+    if (!isFailure(error) || error.code !== "parts/tools-missing") throw error;
+    context.report({
+      type: "warning",
+      message: "The backup has SQLite databases, which are not checked because sqlite3 is not installed",
+      hint: `install sqlite3${install ? "" : ", or run castle backup verify --install-tools"}`,
+    });
+    return false;
+  }
 }
 
 /** Why this machine cannot start a cluster from a backup of these versions; undefined if it can. */
