@@ -40,8 +40,7 @@ export function createBackupTools(
     explainUnverified: async () => summary?.reason,
     verify: async ({ castle, report, signal }) => {
       if (taken === undefined) throw new Error("a backup is taken before it is verified");
-      // An upgrade that has begun asks no question, such as whether to install sqlite3.
-      const verifying = { ...context, castle, report: asSubsteps("proof", report), signal, ask: undefined };
+      const verifying = { ...context, castle, report: asSubsteps("proof", report), signal };
       const withoutLab = await explainNoReadyLab(verifying);
       const verification = await verifyBackup(verifying, { installTools: false, timeout, withoutLab }, taken);
       assertVerified(taken, verification);
