@@ -121,6 +121,7 @@ describe.skipIf(!canRunLab)("verification without a lab", () => {
     expect(await verifyVolumes(session, volumes.held)).toEqual({
       same: ["shop/files", "shop/db-1"],
       failed: [],
+      databases: { checked: 0, damaged: [], unchecked: [] },
     });
     await markRestored();
     const earlier = await readProof();
