@@ -92,7 +92,7 @@ class Postgres(Tables):
         import psycopg2
 
         options = ["--max_wal_size=32MB", "--min_wal_size=32MB", "--log_checkpoints=off", "--checkpoint_warning=0"]
-        server = subprocess.Popen(["postgres", "-D", "/data/pg", "-k", "/tmp", *options], **self.OWNER)
+        server = subprocess.Popen(["postgres", "-D", "/data/pg", "-h", "", "-k", "/tmp", *options], **self.OWNER)
         while server.poll() is None:
             try:
                 connection = psycopg2.connect(host="/tmp", user="postgres")
