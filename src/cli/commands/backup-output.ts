@@ -5,10 +5,13 @@ import {
   listClaims,
   STATE_NAMES,
 } from "../../cluster/backup/files/claims.ts";
+import { addRemark, describeConsistency } from "../../cluster/backup/files/consistency.ts";
 import type { BackupVolumes } from "../../cluster/backup/files/contents.ts";
 import { describeSize, type StoredCopy } from "../../cluster/backup/files/copies.ts";
 import { describeDrill, type StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
 import { describeMissing, summarizeVolumes } from "../../cluster/backup/volumes/write-backup.ts";
+import { describeDatabases } from "../../cluster/backup/verify-databases.ts";
+import { quoteFileName } from "../../support/quote.ts";
 import { formatTable } from "../table.ts";
 
 export function toVerificationData(verification: Verification) {
@@ -45,7 +48,10 @@ export function formatVerification({
   applications: _drilled,
   ...verification
 }: Verification): readonly string[] {
-  const lines = isVerified(verification) ? formatSuccess(verification) : formatFailure(verification);
+  const lines = [
+    ...(isVerified(verification) ? formatSuccess(verification) : formatFailure(verification)),
+    ...formatDatabases(verification),
+  ];
   if (verification.level === "data")
     return [...lines, `No cluster was started from the backup. ${verification.reason}`];
   const { versions } = verification;
@@ -56,18 +62,42 @@ export function formatVerification({
   ];
 }
 
+function formatDatabases({ volumes }: Verification): readonly string[] {
+  const summary = volumes?.databases && describeDatabases(volumes.databases);
+  if (summary === undefined) return [];
+  const lines = (volumes?.databases?.unchecked ?? []).map(
+    ({ claim, file, partly, reason }) =>
+      `  ! ${claim}: ${quoteFileName(file)} was ${partly ? "only partly" : "not"} checked: ${reason}`,
+  );
+  return [summary, ...shorten(lines)];
+}
+
+function shorten(lines: readonly string[]): readonly string[] {
+  const hidden = lines.length - MAX_SHOWN_DIFFERENCES;
+  return hidden > 0 ? [...lines.slice(0, MAX_SHOWN_DIFFERENCES), `  and ${hidden} more: -o json`] : lines;
+}
+
 function formatSuccess(verification: Verification): readonly string[] {
   const { objects, volumes, claims } = verification;
   const same = volumes?.same ?? [];
+  const describeDoubt = (name: string) => {
+    const remark = claims.find(({ claim }) => claim === name)?.remark;
+    return remark === undefined ? "" : `, but the backup is ${remark}`;
+  };
   if (verification.level === "data") {
     return [
       `Verified (data only): the archive and its snapshot of ${objects} objects are intact${describeLack(claims)}`,
-      ...same.map((claim) => `Verified (data only): the files of volume ${claim} match their hashes`),
+      ...same.map(
+        (claim) =>
+          `Verified (data only): the files of volume ${claim} match their hashes${describeDoubt(claim)}`,
+      ),
     ];
   }
   return [
     `Verified: ${objects} of ${objects} objects were restored byte for byte into a temporary cluster, and its API serves all ${verification.served.kinds} kinds${describeLack(claims)}`,
-    ...same.map((claim) => `Verified: the files of volume ${claim} were restored byte for byte`),
+    ...same.map(
+      (claim) => `Verified: the files of volume ${claim} were restored byte for byte${describeDoubt(claim)}`,
+    ),
   ];
 }
 
@@ -81,24 +111,32 @@ function formatFailure(verification: Verification): readonly string[] {
     ...refused.map((kind) => `  ✗ the API does not list ${kind}`),
     ...unseen.map((key) => `  ✗ the API does not show ${key}`),
   ];
-  const hidden = lines.splice(MAX_SHOWN_DIFFERENCES).length;
-  return ["Verification failed:", ...lines, ...(hidden === 0 ? [] : [`  and ${hidden} more: -o json`])];
+  const hints = new Set(volumes?.failed.flatMap(({ hint }) => (hint === undefined ? [] : `  → ${hint}`)));
+  return ["Verification failed:", ...shorten(lines), ...hints];
 }
 
 const MARKS = { "backed-up": "+", excluded: "-", unprotected: "!" };
 
+interface ClaimLineOptions {
+  readonly missing?: BackupVolumes["missing"];
+  readonly dryRun?: boolean;
+  readonly showsPauses?: boolean;
+}
+
 /** One line for each claim. */
 export function formatClaims(
   claims: readonly BackupClaim[],
-  {
-    missing = [],
-    dryRun = false,
-  }: { readonly missing?: BackupVolumes["missing"]; readonly dryRun?: boolean } = {},
+  { missing = [], dryRun = false, showsPauses = false }: ClaimLineOptions = {},
 ): readonly string[] {
   return [
-    ...claims.map(({ claim, state, detail }) => {
+    ...claims.map(({ claim, state, detail, consistency, remark }) => {
       const name = dryRun && state === "backed-up" ? "would be backed up" : STATE_NAMES[state];
-      return `  ${MARKS[state]} ${claim}: ${name}${detail === undefined ? "" : ` (${detail})`}`;
+      const mark = consistency?.pointInTime === false ? "!" : MARKS[state];
+      const pausedMs = showsPauses ? consistency?.pausedMs : undefined;
+      const details = [detail ?? [], pausedMs === undefined ? [] : `paused for ${pausedMs} ms`]
+        .flat()
+        .join(", ");
+      return addRemark(`  ${mark} ${claim}: ${name}${details === "" ? "" : ` (${details})`}`, remark);
     }),
     ...missing.map((gap) => `  ✗ missing ${describeMissing(gap)}`),
     ...(claims.some(({ state }) => state === "unprotected")
@@ -123,20 +161,38 @@ export function formatVolumesCell({ volumes, origin }: StoredBackup, gone = 0): 
     const { length } = claims.filter((one) => one.state === state);
     return length === 0 ? [] : `${length} ${STATE_NAMES[state]}`;
   });
+  const doubtful = claims.filter(({ remark }) => remark !== undefined);
+  const unknown = doubtful.filter(({ consistency }) => consistency === undefined).length;
   return [
     summarizeVolumes(volumes),
+    ...(doubtful.length === unknown ? [] : [`${doubtful.length - unknown} not point-in-time`]),
+    ...(unknown === 0 ? [] : [`${unknown} not known to be point-in-time`]),
     ...omitted,
     ...(gone === 0 ? [] : [`${gone} missing from the repository`]),
   ].join(", ");
 }
 
-export function toKeptData({ claim, backup, taken, snapshot, files, bytes, isMissing = false }: StoredCopy) {
-  return { claim, backup, taken, snapshot, files, bytes, missing: isMissing };
+export function toKeptData(copy: StoredCopy) {
+  const { claim, backup, taken, snapshot, files, bytes, isMissing = false } = copy;
+  return {
+    claim,
+    backup,
+    taken,
+    snapshot,
+    files,
+    bytes,
+    missing: isMissing,
+    remark: describeConsistency(copy),
+  };
 }
 
 export function formatKept(kept: readonly StoredCopy[]): readonly string[] {
   if (kept.length === 0) return [];
-  const rows = kept.map((copy) => [copy.claim, copy.backup, copy.isMissing ? "missing" : describeSize(copy)]);
+  const rows = kept.map((copy) => [
+    copy.claim,
+    copy.backup,
+    copy.isMissing ? "missing" : addRemark(describeSize(copy), describeConsistency(copy)),
+  ]);
   return [
     "Snapshots that are kept when their backups expire, because newer backups may lack their data:",
     formatTable([["CLAIM", "BACKUP", "CONTENTS"], ...rows]),

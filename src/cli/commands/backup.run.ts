@@ -86,7 +86,7 @@ async function createBackup(
   const held = volumes === undefined ? "" : `, and ${summarizeVolumes(volumes)}`;
   const title = `Backup ${name} of cluster ${castle.name}: ${objects} objects, ${formatBytes(bytes)}${held}, in ${storage.description}`;
   const claims = listClaims(volumes);
-  const summary = [title, ...formatClaims(claims, volumes)].join("\n");
+  const summary = [title, ...formatClaims(claims, { ...volumes, showsPauses: true })].join("\n");
   const data = {
     castle: castle.name,
     place: storage.description,

@@ -1,8 +1,24 @@
 import { z } from "zod";
 import { claimShape } from "../../cluster/backup/files/claims.ts";
+import { remarkShape } from "../../cluster/backup/files/consistency.ts";
 import { volumesShape } from "../../cluster/backup/files/contents.ts";
 import { originShape } from "../../cluster/backup/files/origin.ts";
 import type { Infer } from "../../support/documents.ts";
+
+const database = z.object({
+  claim: z.string(),
+  file: z.string().describe("The path in the volume"),
+  reason: z.string(),
+});
+const databases = z
+  .object({
+    checked: z.int().describe("Databases that are known to be intact or damaged"),
+    damaged: z.array(database),
+    unchecked: z.array(
+      database.extend({ partly: z.boolean().describe("Its pages were checked, and are intact") }),
+    ),
+  })
+  .describe("SQLite's integrity check, if the files were restored");
 
 export const name = z.string().describe("The file's name in the backup storage");
 export const place = z.string().describe("A folder's path, or s3://BUCKET/PREFIX");
@@ -36,6 +52,7 @@ const snapshots = z.array(
     files: z.int(),
     bytes: z.int(),
     missing: z.boolean().describe("The repository lacks it"),
+    remark: remarkShape,
   }),
 );
 const kept = snapshots.describe("Snapshots that are kept when their backups expire");
@@ -92,8 +109,11 @@ export const backupDocuments = {
             .describe("The lab's nearest versions, if it lacks those of the backup"),
           volumes: z
             .object({
-              same: keys.describe("Claims whose files match their hashes"),
-              failed: z.array(z.object({ claim: z.string(), reason: z.string() })),
+              same: keys.describe("Claims whose files match their hashes, and have no damaged database"),
+              failed: z.array(
+                z.object({ claim: z.string(), reason: z.string(), hint: z.string().optional() }),
+              ),
+              databases: databases.optional(),
             })
             .optional(),
         })
