@@ -51,12 +51,21 @@ await build({
   sourcemap: true,
   sourcesContent: false,
 });
+// The program that watches a volume on its node. It is passed to `node --eval`.
+await build({
+  ...FOR_NODE,
+  entryPoints: [join(root, "src/features/backup/agent/watcher/main.ts")],
+  outfile: join(dist, "watcher.js"),
+});
 // The programs that run in the cluster, in the format that src/cluster/volumes/agent-bundle.ts unpacks.
 for (const entry of await readdir(join(root, "src/features/backup/agent"))) {
   if (!entry.endsWith(".main.ts")) continue;
   const entryPoints = [join(root, "src/features/backup/agent", entry)];
   const { outputFiles } = await build({ ...FOR_NODE, entryPoints, write: false });
-  const files = { "main.mjs": outputFiles[0].text };
+  const files = {
+    "main.mjs": outputFiles[0].text,
+    "watcher.js": await readFile(join(dist, "watcher.js"), "utf8"),
+  };
   for (const name of (await readdir(join(root, "src/clients/talos"), { recursive: true })).toSorted()) {
     if (name.endsWith(".proto")) files[name] = await readFile(join(root, "src/clients/talos", name), "utf8");
   }

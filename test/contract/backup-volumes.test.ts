@@ -10,7 +10,7 @@ import type { KubernetesApi } from "../../src/clients/kubernetes/api.ts";
 import * as podExec from "../../src/clients/kubernetes/pod-exec.ts";
 import { run } from "../../src/support/run.ts";
 import { Secret } from "../../src/support/secret.ts";
-import { groupByHooks } from "../../src/cluster/backup/volumes/backup-hooks.ts";
+import { TemporaryPods } from "../../src/cluster/backup/volumes/claims/temporary-pods.ts";
 import { type Hook, withHooks } from "../../src/cluster/backup/volumes/run-hooks.ts";
 import { markRestored } from "../../src/cluster/backup/volumes/backup-lock.ts";
 import { DISK_PATH, volumePath } from "../../src/manifests/platform/storage/layout.ts";
@@ -24,7 +24,7 @@ import {
 } from "../../src/cluster/backup/volumes/repository.ts";
 import { prepareRepository } from "../../src/cluster/backup/volumes/repository-upkeep.ts";
 import { runRestic } from "../../src/cluster/backup/volumes/restic.ts";
-import { takeSnapshot } from "../../src/cluster/backup/volumes/snapshot-volumes.ts";
+import { takeSnapshot } from "../../src/cluster/backup/volumes/take-snapshot.ts";
 import { writeBackup } from "../../src/cluster/backup/volumes/write-backup.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
 import { part } from "../fixtures/parts.ts";
@@ -54,6 +54,7 @@ beforeEach(async () => {
   await mkdir(join(root, "w1/volumes/shop/db"), { recursive: true });
   await writeFile(join(root, "w1/volumes/shop/db/größe"), content);
   vi.spyOn(podExec, "openExec").mockImplementation(async (_, command) => execLocally(command, { cwd: root }));
+  vi.spyOn(TemporaryPods.prototype, "provideWatcher").mockResolvedValue("watcher");
   vi.spyOn(mover, "openInMover").mockImplementation(openLocalMover);
   vi.spyOn(mover, "runInMover").mockImplementation(
     async (...call) => (await podExec.collectOutput(await openLocalMover(...call))).stdout,
@@ -212,14 +213,6 @@ describe("a hook", () => {
       withHooks(api, { hooks: [hook], signal: lost.signal }, async () => lost.abort()),
     ).rejects.toThrow("did not finish");
     expect(await readLog()).toBe("freeze\nthaw\n");
-  });
-
-  it("covers all volumes of pods that share one", () => {
-    const hooks = [["a", "b"], ["b", "c"], ["other"]].map((claims) => ({ ...hook, claims }));
-    expect(groupByHooks(["a", "b", "c", "d"], hooks)).toEqual([
-      { claims: ["d"], hooks: [] },
-      { claims: ["c", "a", "b"], hooks: hooks.slice(0, 2) },
-    ]);
   });
 });
 

@@ -27,8 +27,12 @@ export type Agent = ReturnType<typeof buildAgent>;
 
 /** What a pod needs to run src/features/backup/agent/NAME.main.ts, as scripts/bundle.js has bundled it. */
 export async function loadAgent(name: string): Promise<Agent> {
-  const dist = import.meta.url.endsWith(".ts") ? "../../../dist" : ".";
-  return buildAgent(name, await readFile(new URL(`${dist}/agent-${name}.gz`, import.meta.url)));
+  return buildAgent(name, await readFile(locateBundle(`agent-${name}.gz`)));
+}
+
+/** A file that scripts/bundle.js has written. */
+export function locateBundle(name: string): URL {
+  return new URL(`${import.meta.url.endsWith(".ts") ? "../../../dist" : "."}/${name}`, import.meta.url);
 }
 
 export function buildAgent(name: string, bundle: Buffer) {

@@ -16,19 +16,21 @@ import {
   STORAGE_NAMESPACE,
 } from "../../manifests/platform/storage/layout.ts";
 
+/** A folder that only one command has, at `target`, which is also in $VOLUME. */
+export interface Bind {
+  readonly source: string;
+  readonly target: string;
+  readonly isWritable?: boolean;
+  /** The command fails if the source is not mounted. */
+  readonly isMountPoint?: boolean;
+  /** UID:GID; by default root. */
+  readonly user?: string | undefined;
+}
+
 /** A mover without a data disk. */
 export interface TemporaryMover {
   readonly pod: string;
-  /** A folder that only this command has, at `target`, which is also in $VOLUME. */
-  readonly bind?: {
-    readonly source: string;
-    readonly target: string;
-    readonly isWritable?: boolean;
-    /** The command fails if the source is not mounted. */
-    readonly isMountPoint?: boolean;
-    /** UID:GID; by default root. */
-    readonly user?: string | undefined;
-  };
+  readonly bind?: Bind;
 }
 
 export interface MoverCommand {

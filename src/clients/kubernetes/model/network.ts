@@ -1,13 +1,20 @@
 import { z } from "zod";
 import { defineKind, type ObjectOf } from "./kind.ts";
-import { count, listOf, optionalText, struct, text } from "./meta.ts";
+import { count, listOf, optionalText, strings, struct, text } from "./meta.ts";
 
 export const Services = defineKind("v1", "Service", {
   spec: struct({
     type: z.string().default("ClusterIP"),
     clusterIP: optionalText,
+    selector: strings,
     ports: listOf(
-      z.object({ name: optionalText, port: count, protocol: optionalText, appProtocol: optionalText }),
+      z.object({
+        name: optionalText,
+        port: count,
+        nodePort: z.number().optional(),
+        protocol: optionalText,
+        appProtocol: optionalText,
+      }),
     ),
   }),
   status: struct({
@@ -33,20 +40,31 @@ export const Ingresses = defineKind("networking.k8s.io/v1", "Ingress", {
     rules: listOf(
       z.object({
         host: text,
-        http: z.object({ paths: listOf(z.object({ path: optionalText })) }).optional(),
+        http: z
+          .object({
+            paths: listOf(
+              z.object({
+                path: optionalText,
+                backend: z.object({ service: z.object({ name: text }).optional() }).optional(),
+              }),
+            ),
+          })
+          .optional(),
       }),
     ),
     tls: listOf(z.object({ secretName: optionalText, hosts: listOf(z.string()) })),
   }),
 });
 
+const serviceRefs = listOf(z.object({ name: text, namespace: optionalText }));
+
 export const HTTPRoutes = defineKind("gateway.networking.k8s.io/v1", "HTTPRoute", {
-  spec: struct({ hostnames: listOf(z.string()) }),
+  spec: struct({ hostnames: listOf(z.string()), rules: listOf(z.object({ backendRefs: serviceRefs })) }),
 });
 
 export const IngressRoutes = defineKind("traefik.io/v1alpha1", "IngressRoute", {
   spec: struct({
-    routes: listOf(z.object({ match: text })),
+    routes: listOf(z.object({ match: text, services: serviceRefs })),
     tls: z.object({ secretName: optionalText }).nullish(),
   }),
 });

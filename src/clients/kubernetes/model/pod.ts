@@ -7,6 +7,11 @@ const securityContext = z
   .partial()
   .optional();
 
+const probeShape = z
+  .object({ periodSeconds: z.number(), timeoutSeconds: z.number(), failureThreshold: z.number() })
+  .partial()
+  .optional();
+
 const containerShape = z.object({
   securityContext,
   name: text,
@@ -16,7 +21,9 @@ const containerShape = z.object({
   /** `Always` on an init container marks a sidecar. */
   restartPolicy: optionalText,
   resources: z.object({ limits: z.object({ memory: optionalText }).optional() }).optional(),
-  readinessProbe: z.object({ periodSeconds: z.number().optional() }).optional(),
+  livenessProbe: probeShape,
+  readinessProbe: probeShape,
+  volumeMounts: listOf(z.object({ name: text, readOnly: flag, mountPropagation: optionalText })),
 });
 export type Container = z.infer<typeof containerShape>;
 
@@ -28,6 +35,7 @@ export const podSpecShape = struct({
     z.object({ key: text, operator: z.string().default("Equal"), value: text, effect: text }),
   ),
   hostNetwork: flag,
+  priorityClassName: optionalText,
   securityContext,
   restartPolicy: z.string().default("Always"),
   terminationGracePeriodSeconds: z.number().default(30),
@@ -38,7 +46,7 @@ export const podSpecShape = struct({
   volumes: listOf(
     z.object({
       name: text,
-      persistentVolumeClaim: z.object({ claimName: text }).optional(),
+      persistentVolumeClaim: z.object({ claimName: text, readOnly: flag }).optional(),
       ephemeral: z.object({}).optional(),
       hostPath: z.object({ path: text }).optional(),
     }),

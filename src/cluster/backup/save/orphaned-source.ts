@@ -9,7 +9,7 @@ import type { ClaimRun } from "../volumes/claims/snapshot-claims.ts";
 import { HOST } from "../volumes/claims/temporary-pods.ts";
 import { escapePattern } from "../volumes/restic.ts";
 import { parseHeldClaim } from "../volumes/restore-plan.ts";
-import { takeSnapshot } from "../volumes/snapshot-volumes.ts";
+import { takeSnapshot } from "../volumes/take-snapshot.ts";
 import type { Source } from "./sources.ts";
 
 const MEASURE = `find "$VOLUME" -mindepth 1 -maxdepth 1 "$@" -exec du -sk {} + | awk '{ sum += $1 } END { printf "%.0f", sum }'`;

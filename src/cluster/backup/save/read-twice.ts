@@ -4,11 +4,11 @@ import { formatBytes } from "../../../support/format.ts";
 import { runStep } from "../../../support/journal/step.ts";
 import { mapLimit } from "../../../support/map-limit.ts";
 import type { HeldVolume } from "../files/contents.ts";
-import { type ClaimRun, openClaimRun, PARALLEL_COPIES } from "../volumes/claims/snapshot-claims.ts";
+import { type ClaimRun, PARALLEL_COPIES, readEarlier } from "../volumes/claims/snapshot-claims.ts";
 import type { TemporaryPods } from "../volumes/claims/temporary-pods.ts";
 import { assertSnapshotsExist } from "../volumes/repository.ts";
 import { runRestic } from "../volumes/restic.ts";
-import type { SnapshotRun } from "../volumes/snapshot-volumes.ts";
+import type { SnapshotRun } from "../volumes/take-snapshot.ts";
 import { assertRoom } from "./room.ts";
 import type { SaveRequest } from "./save-request.ts";
 import { openSource, type Source } from "./sources.ts";
@@ -26,9 +26,11 @@ export async function readTwice(
   request: SaveRequest,
 ): Promise<readonly HeldVolume[]> {
   const { report } = session;
-  const opened = await openClaimRun({ ...session, onProgress: () => undefined }, pods);
+  const earlier = await readEarlier(session);
   const inStep = (id: string): ClaimRun => ({
-    ...opened,
+    ...session,
+    pods,
+    earlier,
     onProgress: (message) => report({ type: "progress", id, message }),
   });
   const { sources } = await runStep(report, { id: FIRST, title: "Volumes copied while their pods run" }, () =>

@@ -22,7 +22,7 @@ import {
 import { HOST } from "../volumes/claims/temporary-pods.ts";
 import { inspectContent } from "../volumes/claims/volume-content.ts";
 import { parseHeldClaim } from "../volumes/restore-plan.ts";
-import { takeSnapshot } from "../volumes/snapshot-volumes.ts";
+import { takeSnapshot } from "../volumes/take-snapshot.ts";
 import { exposeChanges, flushWrites } from "./changed-files.ts";
 import { openOrphanedFolder } from "./orphaned-source.ts";
 import type { ClaimToSave } from "./save-request.ts";
@@ -130,9 +130,7 @@ async function openClaim(
   const started = await flushWrites(onVolume(first));
   const readStopped: Source["readStopped"] = async (reading) => {
     const mounted = first.isBorrowed ? await mount(first.node) : first;
-    const held = await snapshotFiles(reading, mounted, {
-      flags: await exposeChanges(onVolume(mounted), started),
-    });
+    const held = await snapshotFiles(reading, mounted, await exposeChanges(onVolume(mounted), started));
     const request = await find(api, PersistentVolumeClaims, { ...claim, signal });
     const restoredFrom = request && findRestoredSnapshot(request, held.disk);
     return { ...held, claimUid: request?.metadata.uid || undefined, restoredFrom };

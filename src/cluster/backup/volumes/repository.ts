@@ -1,5 +1,4 @@
-import { createDecipheriv, randomBytes, scryptSync } from "node:crypto";
-import { z } from "zod";
+import { randomBytes } from "node:crypto";
 import { type BackupPlace, openStoredBackup, readRotatedVolumesKey } from "../files/rotated-secrets.ts";
 import type { BackupStorage } from "../files/storage/storage.ts";
 import { assertNoEndpointPath } from "../files/storage/s3/s3.ts";
@@ -8,9 +7,9 @@ import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { addFormerKeys, includesKey, readFormerKeys } from "../../../clients/secrets/former-keys.ts";
 import type { SecretStore } from "../../../clients/secrets/store.ts";
-import { parseJson } from "../../../support/json.ts";
 import { Secret } from "../../../support/secret.ts";
 import { sha256 } from "../../../support/sha256.ts";
+import { openKeyFile } from "./restic-crypto.ts";
 
 /** The restic repository with a cluster's volumes: NAME.volumes next to its backups. */
 export interface VolumeRepository {
@@ -84,7 +83,8 @@ export async function readKeyFiles(place: BackupPlace) {
   return Promise.all(
     (await listIds(place, "keys")).map(async (id) => {
       const file = await place.storage.read(`${place.castle}.volumes/keys/${id}`);
-      return { id, opens: (key: Secret) => opensKeyFile(key, file) };
+      const open = (key: Secret) => openKeyFile(key, file);
+      return { id, open, opens: (key: Secret) => open(key) !== undefined };
     }),
   );
 }
@@ -171,27 +171,6 @@ export async function assertSnapshotsExist(
       throw damagedRepositoryError(repository, `snapshot ${id.slice(0, 8)} is missing or was changed`);
     }
   }
-}
-
-const keyFileShape = z.object({
-  N: z.int(),
-  r: z.int(),
-  p: z.int(),
-  salt: z.base64(),
-  data: z.base64().min(44),
-});
-
-/** `data` is an IV, JSON under AES-256-CTR, and a MAC. Source: restic's references, "Keys, Encryption and MAC". */
-function opensKeyFile(key: Secret, file: Buffer | undefined): boolean {
-  const parsed = keyFileShape.safeParse(parseJson(file?.toString("utf8") ?? "")).data;
-  if (parsed === undefined) return false;
-  const { salt, data, ...cost } = parsed;
-  const derived = scryptSync(key.reveal(), Buffer.from(salt, "base64"), 32, { ...cost, maxmem: 2 ** 30 });
-  const bytes = Buffer.from(data, "base64");
-  const plain = createDecipheriv("aes-256-ctr", derived, bytes.subarray(0, 16)).update(
-    bytes.subarray(16, -16),
-  );
-  return parseJson(plain.toString("utf8")) !== undefined;
 }
 
 export function missingRepositoryError(repository: VolumeRepository): CastleError {

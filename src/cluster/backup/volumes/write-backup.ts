@@ -25,7 +25,7 @@ import { readTwice } from "../save/read-twice.ts";
 import type { SaveRequest } from "../save/save-request.ts";
 import { type LockedDisks, lockDisks } from "./backup-lock.ts";
 import { withBackupLease } from "./claims/lease.ts";
-import { type ClaimPlan, snapshotClaims } from "./claims/snapshot-claims.ts";
+import type { ClaimPlan } from "./claims/snapshot-claims.ts";
 import { type BackupSurvey, NO_CLAIMS, surveyBackup } from "./claims/survey-backup.ts";
 import { TemporaryPods } from "./claims/temporary-pods.ts";
 import { listBackupHolds, releaseHolds } from "./holds.ts";
@@ -42,7 +42,8 @@ import { rereadData } from "./reread.ts";
 import { runRestic } from "./restic.ts";
 import { whileWriting } from "./restic-locks.ts";
 import { isExcluded } from "./selection.ts";
-import { type SnapshotRun, snapshotVolumes } from "./snapshot-volumes.ts";
+import { snapshotVolumes } from "./snapshot-volumes.ts";
+import type { SnapshotRun } from "./take-snapshot.ts";
 import { NAMESPACE_OBJECT } from "../../volumes/storage-class.ts";
 
 interface BackupTarget extends Omit<RetentionRun, "castle" | "writer"> {
@@ -106,12 +107,13 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
   const repository = await cluster.openRepository();
   const locked = await lockDisks(api, nodes, signal);
   const writer = { cluster: draft.manifest.cluster, hypervisor: target.hypervisor };
-  const write = (pods?: TemporaryPods) => whileWriting({ repository, writer }, () => writeAll(pods));
-  const writeAll = async (pods?: TemporaryPods) => {
-    const { node, via } = await chooseMover(locked, pods, survey);
+  const pods = new TemporaryPods({ api, signal }, "backup");
+  const write = () => whileWriting({ repository, writer }, writeAll);
+  const writeAll = async () => {
+    const { node, via } = await chooseMover(locked, pods, usesPods ? (survey?.nodes ?? []) : []);
     const session = { api, repository, writer, disks: locked.disks, via, signal };
     const leftovers = survey?.responds === true ? await listBackupHolds(api, signal) : [];
-    if (pods !== undefined && node !== undefined) await prepareRepository(session, node);
+    if (usesPods && node !== undefined) await prepareRepository(session, node);
     const skips = (claim: string) =>
       plan.names.includes(claim) || isExcluded({ claim, storageClass: STORAGE_CLASS }, selection);
     const run = {
@@ -122,8 +124,9 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
       skips,
       leftovers,
     };
-    const copying =
-      save && pods ? saveVolumes(run, pods, save, survey?.included ?? []) : backUpVolumes(run, plan, pods);
+    const copying = save
+      ? saveVolumes(run, pods, save, survey?.included ?? [])
+      : backUpVolumes(run, plan, pods);
     const { volumes } = await copying.catch(async (error: unknown) => {
       await releaseHolds(api, leftovers, signal);
       throw error;
@@ -136,11 +139,11 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
     return written;
   };
   try {
-    if (!usesPods) return await write();
+    // The locks of the data disks exclude other backups too, and need no write to etcd, which may be full.
+    if (!usesPods) return await (locked.disks.length === 0 ? write() : pods.during(write));
     if ((await find(api, Namespaces, { name: STORAGE_NAMESPACE, signal })) === undefined)
       await createObject(api, Namespaces, NAMESPACE_OBJECT, signal);
-    const pods = new TemporaryPods({ api, signal }, "backup");
-    return await withBackupLease(api, signal, () => pods.during(() => write(pods)));
+    return await withBackupLease(api, signal, () => pods.during(write));
   } finally {
     locked.release();
   }
@@ -149,28 +152,22 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
 /** The mover for work on the repository itself. If none starts, each claim fails with that reason, and etcd is still backed up. */
 async function chooseMover(
   { disks }: LockedDisks,
-  pods: TemporaryPods | undefined,
-  survey: BackupSurvey | undefined,
+  pods: TemporaryPods,
+  nodes: readonly string[],
 ): Promise<{ readonly node?: string | undefined; readonly via?: TemporaryMover }> {
-  if (disks.length > 0 || pods === undefined) return { node: disks[0]?.node };
-  for (const node of survey?.nodes ?? []) {
+  if (disks.length > 0) return { node: disks[0]?.node };
+  for (const node of nodes) {
     const pod = await pods.provideMover(node).catch(ignoreFailure);
     if (pod !== undefined) return { node, via: { pod } };
   }
   return {};
 }
 
-function backUpVolumes(
-  session: Omit<SnapshotRun, "onProgress">,
-  plan: ClaimPlan,
-  pods: TemporaryPods | undefined,
-) {
+function backUpVolumes(session: Omit<SnapshotRun, "onProgress">, plan: ClaimPlan, pods: TemporaryPods) {
   const [id, { report }] = ["backup-volumes", session];
   const run = { ...session, onProgress: (message: string) => report({ type: "progress", id, message }) };
   return runStep(report, { id, title: "Volumes backed up" }, async () => {
-    const folders = await snapshotVolumes(run);
-    const claims =
-      pods === undefined ? { held: [], missing: plan.missing } : await snapshotClaims(run, pods, plan);
+    const { folders, claims } = await snapshotVolumes(run, pods, plan);
     const held = [...folders.held, ...claims.held].toSorted((one, other) =>
       one.claim.localeCompare(other.claim),
     );

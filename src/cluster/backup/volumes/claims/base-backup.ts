@@ -8,11 +8,11 @@ import { type Pod, Pods } from "../../../../clients/kubernetes/model/pod.ts";
 import { list } from "../../../../clients/kubernetes/model/read.ts";
 import { openExec } from "../../../../clients/kubernetes/pod-exec.ts";
 import { quoteMessage } from "../../../../support/quote.ts";
-import { listHooks } from "../backup-hooks.ts";
+import { findHook } from "../backup-hooks.ts";
 import { isOnDataDisk } from "../../../volumes/foreign.ts";
 import { volumePath } from "../../../../manifests/platform/storage/layout.ts";
 import type { SurveyedClaim } from "../selection.ts";
-import { type SnapshotRun, takeSnapshot } from "../snapshot-volumes.ts";
+import { type SnapshotRun, takeSnapshot } from "../take-snapshot.ts";
 import { podFolder } from "./mounts.ts";
 import { HOST, type TemporaryPods } from "./temporary-pods.ts";
 import { BASE_BACKUP } from "./volume-content.ts";
@@ -34,8 +34,9 @@ export async function listDatabases(
 ): Promise<readonly Database[]> {
   const names = new Set(selected.flatMap(({ database }) => database ?? []));
   if (names.size === 0) return [];
-  const all = await list(api, Pods, { labelSelector: "cnpg.io/podRole=instance", signal });
-  const hooked = new Set((await listHooks(api, undefined, signal)).flatMap(({ claims }) => claims));
+  const everyPod = await list(api, Pods, { signal });
+  const all = everyPod.filter(({ metadata }) => metadata.labels["cnpg.io/podRole"] === "instance");
+  const hooked = new Set(everyPod.flatMap((pod) => findHook(pod)?.claims ?? []));
   return [...names].flatMap((name) => {
     const claims = selected.filter(({ database }) => database === name);
     const pods = all.filter(

@@ -8,10 +8,11 @@ import { find, list, remove } from "../../../../clients/kubernetes/model/read.ts
 import { createObject } from "../../../../clients/kubernetes/model/write.ts";
 import type { KubernetesObject } from "../../../../clients/kubernetes/object.ts";
 import { collectOutput, openExec } from "../../../../clients/kubernetes/pod-exec.ts";
+import { memoize } from "../../../../support/memoize.ts";
 import { type PollOptions, poll } from "../../../../support/poll.ts";
 import { quoteMessage } from "../../../../support/quote.ts";
 import { UNPRIVILEGED } from "../../../volumes/agent-bundle.ts";
-import { RESTIC_IMAGE } from "../../../../manifests/platform/storage/images.ts";
+import { NODE_IMAGE, RESTIC_IMAGE } from "../../../../manifests/platform/storage/images.ts";
 import {
   type Claim,
   formatClaim,
@@ -69,12 +70,20 @@ export class TemporaryPods {
   }
 
   /** Starts the node's mover on first use. @returns the name of its pod */
-  async provideMover(node: string): Promise<string> {
-    const mover =
-      this.#movers.get(node) ??
-      this.#start(STORAGE_NAMESPACE, buildMover(node), { timeout: MOVER_TIMEOUT_MS });
-    this.#movers.set(node, mover);
-    return (await mover).metadata.name;
+  provideMover(node: string): Promise<string> {
+    return this.#provide(node, buildMover(node), {});
+  }
+
+  /** The same for the pod in which watchers run. A backup can do without it, and so does not wait for a pull that keeps failing. */
+  provideWatcher(node: string): Promise<string> {
+    return this.#provide(node, buildWatcher(node), {
+      isHopeless: (reason) => reason.includes("ImagePullBackOff"),
+    });
+  }
+
+  async #provide(node: string, template: Template, wait: Omit<PodWait, "timeout">): Promise<string> {
+    const start = () => this.#start(STORAGE_NAMESPACE, template, { ...wait, timeout: MOVER_TIMEOUT_MS });
+    return (await memoize(this.#movers, `${template.prefix}/${node}`, start)).metadata.name;
   }
 
   /** Starts a pod that only keeps the claim mounted. It has no `fsGroup`, which would change the files' owners. */
@@ -113,7 +122,7 @@ export class TemporaryPods {
         terminationGracePeriodSeconds: 1,
         automountServiceAccountToken: false,
         enableServiceLinks: false,
-        containers: [{ ...container, name: MOVER, image: RESTIC_IMAGE, command: ["sh", "-c", IDLE] }],
+        containers: [{ image: RESTIC_IMAGE, ...container, name: MOVER, command: ["sh", "-c", IDLE] }],
       },
     };
     const pod = await runPod(this, object, wait).catch(async (error: unknown) => {
@@ -151,6 +160,16 @@ function buildMover(node: string): Template {
     prefix: MOVER,
     container: { securityContext: { privileged: true }, env, volumeMounts },
     spec: { ...pinTo(node), volumes },
+  };
+}
+
+/** With the node's process IDs, a process can outlive the pod, and the mover finds the files that a watcher has open. */
+function buildWatcher(node: string): Template {
+  const { container, spec } = buildMover(node);
+  return {
+    prefix: "watcher",
+    container: { ...container, image: NODE_IMAGE },
+    spec: { ...spec, hostPID: true },
   };
 }
 

@@ -33,6 +33,10 @@ const VOLUME_RULES = [
     ["list", "create", "patch", "delete"],
   ),
   allow("", ["pods/exec"], ["get", "create"]),
+  // A backup pauses no pod to which its own location leads.
+  allow("networking.k8s.io", ["ingresses"], ["list"]),
+  allow("gateway.networking.k8s.io", ["httproutes"], ["list"]),
+  allow("traefik.io", ["ingressroutes"], ["list"]),
   // A backup records each database's WAL archive.
   allow("postgresql.cnpg.io", ["clusters", "backups"], ["list"]),
   allow("barmancloud.cnpg.io", ["objectstores"], ["list"]),

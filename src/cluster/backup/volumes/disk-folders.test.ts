@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { createFolderStorage } from "../files/storage/folder.ts";
 import { Secret } from "../../../support/secret.ts";
 import { resticError } from "./restic-errors.ts";
-import { selectSources } from "./snapshot-volumes.ts";
+import { selectSources } from "./disk-folders.ts";
 
 it("reports a volume on a node that the backup does not know, and a node that is off only once", () => {
   const bound = ["off", "new"].map((node) => ({ claim: { namespace: "shop", name: node }, node }));

@@ -1,0 +1,185 @@
+import { setTimeout as delay } from "node:timers/promises";
+import { isFailure } from "../../../../support/errors/failure.ts";
+import { interruptible } from "../../../../support/interruptible.ts";
+import type { MomentRun } from "./live-volume.ts";
+import { listLocationServers } from "./location-servers.ts";
+import { whilePaused } from "./pause.ts";
+import type { WatchedClaim } from "./watched-claim.ts";
+import { listWriters, MAX_PAUSE_MS, type Writer } from "./writers.ts";
+
+/** The first is without a pause. */
+const MAX_ATTEMPTS = 4;
+/** How often a claim may change during a pause, or outside the entries that were looked at. */
+const MAX_MISSES = 2;
+/** A volume that is searched this quickly is searched as a whole during the pause. */
+const QUICK_WALK_MS = 100;
+/** No probe fails during a shorter pause, because its timeout is at least a second. */
+const HARMLESS_PAUSE_MS = 900;
+
+/** How an attempt has ended for a claim. `waiting`: another claim has used up the pause. */
+type Outcome = "captured" | "written" | "missed" | "slow" | "waiting";
+
+interface Candidate {
+  readonly claim: WatchedClaim;
+  outcome: Outcome;
+  misses: number;
+  /** How long its last capture took to set its changes aside. */
+  copyMs: number;
+}
+
+interface Attempt {
+  readonly candidates: readonly Candidate[];
+  /** All pods that may write to them. */
+  readonly writers: readonly Writer[];
+  readonly paused: readonly Writer[];
+  readonly limitMs: number;
+}
+
+/**
+ * Has the watchers set aside what has changed, at one moment for all claims. Two looks at the files, before and after,
+ * prove that moment; the pause only keeps them still in between. So the first attempt does without it, which is enough for
+ * an application that writes now and then. A claim for which no attempt succeeds is given up.
+ */
+export async function captureMoment(run: MomentRun, claims: readonly WatchedClaim[]): Promise<void> {
+  const all = claims.map((claim): Candidate => ({ claim, outcome: "waiting", misses: 0, copyMs: 0 }));
+  const listCandidates = () => all.filter(({ claim }) => claim.isWatched);
+  try {
+    for (let number = 1; listCandidates().some(({ outcome }) => outcome !== "captured"); number += 1) {
+      // Each attempt also frees what the one before has set aside, which would lengthen the pause.
+      if (number > 1) await Promise.all(listCandidates().map(({ claim }) => claim.compare()));
+      const attempt =
+        number === 1 ? planWithoutPause(listCandidates()) : await planPause(run, listCandidates());
+      const pausedMs = await capture(run, attempt);
+      for (const candidate of attempt.candidates) judge(attempt, candidate, number);
+      if (pausedMs > HARMLESS_PAUSE_MS && listCandidates().some(({ outcome }) => outcome !== "captured"))
+        await waitForProbes(run, attempt.paused);
+    }
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    for (const claim of claims) claim.giveUp(error.message);
+  }
+}
+
+function planWithoutPause(candidates: readonly Candidate[]): Attempt {
+  return { candidates, writers: [], paused: [], limitMs: MAX_PAUSE_MS };
+}
+
+/** Pauses only the writers of claims that have changed, and none for a claim that cannot be copied in time. */
+async function planPause(
+  { api, repository, signal }: MomentRun,
+  all: readonly Candidate[],
+): Promise<Attempt> {
+  const writers = await listWriters(api, await listLocationServers(api, repository, signal), signal);
+  const selectPausable = (candidates: readonly Candidate[]) =>
+    writers.filter(
+      ({ claims, exemption }) =>
+        exemption === undefined &&
+        candidates.some(({ claim }) => claim.comparison?.isSame === false && claims.includes(claim.name)),
+    );
+  const findLimit = (paused: readonly Writer[]) =>
+    Math.min(MAX_PAUSE_MS, ...paused.map(({ limitMs }) => limitMs));
+  const wanted = selectPausable(all);
+  // Without the application's own load, the copy may be much faster.
+  for (const { claim, copyMs } of all)
+    if (wanted.length > 0 && copyMs > 2 * findLimit(wanted)) claim.giveUp(explainSlow(findLimit(wanted)));
+  const candidates = all.filter(({ claim }) => claim.isWatched);
+  const paused = selectPausable(candidates);
+  return { candidates, writers, paused, limitMs: findLimit(paused) };
+}
+
+/** Sets each candidate's outcome. @returns the length of the pause */
+async function capture(run: MomentRun, attempt: Attempt): Promise<number> {
+  const { candidates, paused, limitMs } = attempt;
+  const names = candidates.map(({ claim }) => claim.name).join(", ");
+  run.onProgress(
+    paused.length === 0 ? `copying what has changed in ${names}` : `pausing the pods of ${names}`,
+  );
+  let isOver = false;
+  const ask = (work: (candidate: Candidate) => Promise<Outcome>) =>
+    Promise.all(
+      candidates.map(async (candidate) => {
+        candidate.outcome = "slow";
+        const outcome = await work(candidate);
+        if (!isOver) candidate.outcome = outcome;
+      }),
+    );
+  const lookTwice = async (isComplete: boolean) => {
+    await ask(async (candidate) => {
+      const options = {
+        isWide: isWide(candidate, limitMs),
+        hasWriters: !isComplete || !isStill(attempt, candidate),
+      };
+      candidate.copyMs = (await candidate.claim.request("capture", options))?.copyMs ?? 0;
+      return "waiting";
+    });
+    if (!isOver)
+      await ask(async ({ claim }) => ((await claim.request("confirm"))?.isSame ? "captured" : "written"));
+    return true;
+  };
+  let pausedMs = 0;
+  if (paused.length === 0) await lookTwice(false);
+  else {
+    // If the pods do not even freeze in time, no claim is to blame more than another.
+    for (const candidate of candidates) candidate.outcome = "slow";
+    const pause = await whilePaused(run.pods, { writers: paused, limitMs }, lookTwice);
+    [isOver, pausedMs] = [true, pause.pausedMs];
+    for (const candidate of candidates) {
+      const { claim } = candidate;
+      if (paused.some(({ claims }) => claims.includes(claim.name)))
+        claim.pausedMs = Math.max(claim.pausedMs ?? 0, pausedMs);
+      if (pause.result === undefined && candidate.outcome !== "slow") candidate.outcome = "waiting";
+    }
+  }
+  await Promise.all(
+    candidates.map(async (candidate) => {
+      if (candidate.outcome === "captured" && (await candidate.claim.request("verify"))?.isSame !== true)
+        candidate.outcome = "missed";
+    }),
+  );
+  return pausedMs;
+}
+
+/**
+ * In a large volume, a capture looks only at what has changed before, and the rest is checked after the pause. If that
+ * has missed a change, it looks everywhere, provided that both looks fit into the pause.
+ */
+function isWide({ claim, misses }: Candidate, limitMs: number): boolean {
+  const walkMs = claim.comparison?.walkMs ?? 0;
+  return walkMs <= Math.min(misses > 0 ? Number.POSITIVE_INFINITY : QUICK_WALK_MS, limitMs / 3);
+}
+
+/** Whether every pod that may write to it is paused. */
+function isStill({ writers, paused }: Attempt, { claim }: Candidate): boolean {
+  const own = writers.filter(({ claims }) => claims.includes(claim.name));
+  return own.length > 0 && own.every((writer) => paused.includes(writer));
+}
+
+/** Gives up a claim for which another attempt is pointless. */
+function judge(attempt: Attempt, candidate: Candidate, number: number): void {
+  const { claim, outcome } = candidate;
+  if (number === 1 || outcome === "captured") return;
+  if (outcome === "written" || outcome === "missed") candidate.misses += 1;
+  if (outcome === "slow" || candidate.misses >= MAX_MISSES || number === MAX_ATTEMPTS)
+    claim.giveUp(explain(attempt, candidate));
+}
+
+function explain({ writers, limitMs }: Attempt, { claim, outcome }: Candidate): string {
+  if (outcome === "slow" || outcome === "waiting") return explainSlow(limitMs);
+  const exempt = writers.find(
+    ({ claims, exemption }) => exemption !== undefined && claims.includes(claim.name),
+  );
+  if (exempt?.exemption !== undefined) return exempt.exemption;
+  return outcome === "written"
+    ? "something other than its pods kept writing to it"
+    : `its files keep changing, and are too many to check in a pause of ${limitMs / 1000} s`;
+}
+
+function explainSlow(limitMs: number): string {
+  return `copying what had changed needs a pause of more than ${limitMs / 1000} s`;
+}
+
+/** Lets each probe succeed once, so that the failures of two pauses do not add up. */
+async function waitForProbes({ signal }: MomentRun, paused: readonly Writer[]): Promise<void> {
+  const periodMs = Math.max(...paused.map(({ probePeriodMs }) => probePeriodMs));
+  await interruptible(signal, delay(periodMs + HARMLESS_PAUSE_MS, undefined, { signal }));
+}

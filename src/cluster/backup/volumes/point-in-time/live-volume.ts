@@ -1,0 +1,39 @@
+import type { VolumeLocation } from "../../../../manifests/platform/storage/layout.ts";
+import { createLimiter } from "../../../../support/map-limit.ts";
+import type { Bind } from "../../../volumes/mover.ts";
+import type { HeldVolume } from "../../files/contents.ts";
+import type { TemporaryPods } from "../claims/temporary-pods.ts";
+import type { SnapshotRun } from "../take-snapshot.ts";
+import { TreeStore } from "./tree-store.ts";
+
+/** A volume that its application may be writing to. */
+export interface LiveVolume extends VolumeLocation {
+  /** How a watcher reaches it. The first that can list it is used. */
+  readonly binds: readonly Bind[];
+  /** The entries of its top folder that `read` leaves out. */
+  readonly excluded: readonly string[];
+  readonly isShare: boolean;
+  /** Takes a snapshot of its files, one after the other. */
+  readonly read: () => Promise<HeldVolume>;
+  /** Runs a script where the volume is at its usual path. */
+  readonly run: (script: string, args: readonly string[]) => Promise<string>;
+  /** Fails if its file system stops responding during the work. */
+  readonly whileResponding: <T>(work: () => Promise<T>) => Promise<T>;
+}
+
+export interface MomentRun extends SnapshotRun {
+  readonly pods: TemporaryPods;
+  readonly openTrees: () => Promise<TreeStore>;
+  /** Captures one group at a time, so that none lengthens the pause of another, or takes its room. */
+  readonly inTurn: <T>(work: () => Promise<T>) => Promise<T>;
+}
+
+export function openMomentRun(run: SnapshotRun, pods: TemporaryPods): MomentRun {
+  let trees: Promise<TreeStore> | undefined;
+  return {
+    ...run,
+    pods,
+    openTrees: () => (trees ??= TreeStore.open(run.repository)),
+    inTurn: createLimiter(1),
+  };
+}

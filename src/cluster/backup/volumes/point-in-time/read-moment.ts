@@ -1,0 +1,110 @@
+import { isFailure } from "../../../../support/errors/failure.ts";
+import { MIB } from "../../../../support/units.ts";
+import { describeInconsistentDatabase } from "../../files/consistency.ts";
+import type { Consistency, HeldVolume } from "../../files/contents.ts";
+import { explainMissing } from "../take-snapshot.ts";
+import { captureMoment } from "./capture-moment.ts";
+import { findDatabases } from "./database-files.ts";
+import type { LiveVolume, MomentRun } from "./live-volume.ts";
+import { discardSnapshots, storeCapture } from "./store-capture.ts";
+import { WatchedClaim } from "./watched-claim.ts";
+
+/** While more than this was written and finished during a read, as by an upload, another read is cheaper than a pause. */
+const BACKLOG = { files: 500, bytes: 64 * MIB };
+const MAX_READS = 4;
+
+export interface MomentResult {
+  readonly held: readonly HeldVolume[];
+  /** Why a claim has no snapshot, by NAMESPACE/CLAIM. */
+  readonly failures: ReadonlyMap<string, string>;
+}
+
+/**
+ * Takes snapshots of these volumes as they were at one moment. It reads them while their applications run. If nothing
+ * has changed meanwhile, that is all. Otherwise it sets aside what has changed, and replaces that in the snapshots.
+ * @throws CastleError backup/… if the repository fails
+ */
+export async function readMoment(run: MomentRun, volumes: readonly LiveVolume[]): Promise<MomentResult> {
+  const claims = volumes.map((volume) => new WatchedClaim(run.pods, volume));
+  const snapshots = new Map<WatchedClaim, HeldVolume>();
+  const failures = new Map<string, string>();
+  const read = async (claim: WatchedClaim) => {
+    await claim.begin();
+    const earlier = snapshots.get(claim);
+    try {
+      snapshots.set(claim, await claim.volume.read());
+      if (earlier !== undefined) await discardSnapshots(run, [earlier.snapshot]);
+    } catch (error) {
+      claim.giveUp(explainMissing(error));
+      if (earlier === undefined) failures.set(claim.name, explainMissing(error));
+    }
+  };
+  try {
+    for (let [count, due] = [0, claims]; count < MAX_READS && due.length > 0; count += 1) {
+      for (const claim of due) await read(claim);
+      await Promise.all(claims.map((claim) => claim.compare()));
+      due = claims.filter(hasBacklog);
+    }
+    if (claims.some(({ comparison }) => comparison?.isSame === false)) {
+      await run.inTurn(() => captureMoment(run, claims));
+      for (const [claim, base] of snapshots) snapshots.set(claim, await replaceChanges(run, claim, base));
+    }
+  } finally {
+    for (const claim of claims) claim.close();
+  }
+  const held: HeldVolume[] = [];
+  for (const [claim, snapshot] of snapshots) held.push({ ...snapshot, consistency: await assess(claim) });
+  return { held, failures };
+}
+
+function hasBacklog({ comparison }: WatchedClaim): boolean {
+  const { files = 0, bytes = 0 } = comparison?.settled ?? {};
+  return files > BACKLOG.files || bytes > BACKLOG.bytes;
+}
+
+/** The snapshot that was read first stays if this fails. */
+async function replaceChanges(run: MomentRun, claim: WatchedClaim, base: HeldVolume): Promise<HeldVolume> {
+  const capture = await claim.request("describe");
+  if (capture === undefined) return base;
+  try {
+    return await storeCapture(run, claim.volume, base, capture);
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    // If the watcher has ended, it tells why.
+    await claim.request("describe");
+    claim.giveUp(explainMissing(error));
+    return base;
+  } finally {
+    claim.close();
+  }
+}
+
+async function assess({ volume, reason, pausedMs }: WatchedClaim): Promise<Consistency> {
+  if (reason === undefined) return { pointInTime: true, pausedMs };
+  return { pointInTime: false, pausedMs, reason, databases: await findDatabases(volume) };
+}
+
+/**
+ * A database can span the claims that one pod writes to. So a claim is not of one moment if another of those is not.
+ * @param written the claims of each pod
+ */
+export function relateClaims(
+  held: readonly HeldVolume[],
+  written: readonly (readonly string[])[],
+): readonly HeldVolume[] {
+  const isOfMoment = (name: string) =>
+    held.some(({ claim, consistency }) => claim === name && consistency?.pointInTime);
+  return held.map((volume) => {
+    const other = written
+      .flatMap((claims) => (claims.includes(volume.claim) ? claims : []))
+      .find((name) => !isOfMoment(name));
+    if (other === undefined || !isOfMoment(volume.claim)) return volume;
+    const reason = `its own files are of one moment, but those of ${other}, which its pod also writes to, are not`;
+    return { ...volume, consistency: { ...volume.consistency, pointInTime: false, reason } };
+  });
+}
+
+export function warnOfDatabases({ report }: MomentRun, held: readonly HeldVolume[]): void {
+  for (const finding of held.flatMap((volume) => describeInconsistentDatabase(volume) ?? []))
+    report({ type: "warning", ...finding });
+}
