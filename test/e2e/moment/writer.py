@@ -108,7 +108,9 @@ class Postgres(Tables):
         for folder in ["/data/pg", "/wal/pg"]:
             os.mkdir(folder, 0o700)
             os.chown(folder, 999, 999)
-        subprocess.run(["initdb", "--no-sync", "-D", "/data/pg", "--waldir=/wal/pg"], check=True, **self.OWNER)
+        # Small segments are recycled within a second, so a log that is read later than the data no longer fits it.
+        options = ["--no-sync", "--waldir=/wal/pg", "--wal-segsize=1"]
+        subprocess.run(["initdb", "-D", "/data/pg", *options], check=True, **self.OWNER)
         self.start()
         self.create_tables(size * MIB // 1100, "repeat(md5(id::text), 32)::bytea")
 
@@ -121,7 +123,7 @@ class Postgres(Tables):
 
     def write(self, number):
         super().write(number)
-        if number % 10 == 0:
+        if number % 2 == 0:
             self.sql.execute("checkpoint")
 
 
