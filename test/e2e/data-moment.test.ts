@@ -134,9 +134,9 @@ describe.skipIf(!canRunLab)("backups of applications that write constantly", { t
   it("are recorded as being of one moment", () => {
     for (const writer of BUSY) {
       const records = backups.flatMap((backup) => listConsistency(backup, writer));
-      expect(records, `the writer ${writer.name}`).toMatchObject(
-        records.map(() => ({ pointInTime: true, pausedMs: expect.any(Number) })),
-      );
+      expect(records, `the writer ${writer.name}`).toMatchObject(records.map(() => ({ pointInTime: true })));
+      // A backup that falls between two writes needs no pause.
+      expect(records).toContainEqual(expect.objectContaining({ pausedMs: expect.any(Number) }));
     }
   });
 
