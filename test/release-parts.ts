@@ -46,7 +46,13 @@ export const releaseParts: readonly ReleasePart[] = [
       "terraform-provider-proxmox",
       "vip-warden",
     ],
-    tools: [CHROMIUM, { name: "sqlite3", package: "sqlite3" }],
+    tools: [
+      CHROMIUM,
+      { name: "sqlite3", package: "sqlite3" },
+      { name: "mkfs.xfs", package: "xfsprogs" },
+      { name: "getfattr", package: "attr" },
+      { name: "busybox", package: "busybox" },
+    ],
   },
   {
     name: "simulation",

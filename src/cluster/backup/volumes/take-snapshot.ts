@@ -33,12 +33,14 @@ const summaryShape = z.object({
 interface SnapshotSource extends VolumeLocation {
   readonly via?: TemporaryMover;
   readonly isFirst?: boolean;
+  /** It has only some files of the claim, and so must not be found by its tag. */
+  readonly isPartial?: boolean;
 }
 
 /** @param args what restic reads */
 export async function takeSnapshot(
   run: SnapshotRun,
-  { claim, node, via, isFirst = false }: SnapshotSource,
+  { claim, node, via, isFirst = false, isPartial = false }: SnapshotSource,
   args: readonly string[],
 ) {
   const name = formatClaim(claim);
@@ -59,8 +61,7 @@ export async function takeSnapshot(
     run.repository.castle,
     "--tag",
     `${BACKUP_TAG}${run.backup}`,
-    "--tag",
-    `claim=${name}`,
+    ...(isPartial ? [] : ["--tag", `claim=${name}`]),
   ];
   const messages = await runLocking(run, {
     node,

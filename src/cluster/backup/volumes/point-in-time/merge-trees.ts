@@ -120,8 +120,10 @@ function hasAttributes(node: TreeNode | undefined): boolean {
 }
 
 /** As when a folder is moved away and back while restic reads it. */
+export const MISMATCH = "files were moved while they were read";
+
 export function mismatchError(): CastleError {
-  return new CastleError("volume/failed", { message: "files were moved while they were read" });
+  return new CastleError("volume/failed", { message: MISMATCH });
 }
 
 function throwMismatch(): never {

@@ -6,6 +6,7 @@ import { explainMissing } from "../take-snapshot.ts";
 import { captureMoment } from "./capture-moment.ts";
 import { findDatabases } from "./database-files.ts";
 import type { LiveVolume, MomentRun } from "./live-volume.ts";
+import { MISMATCH } from "./merge-trees.ts";
 import { discardSnapshots, storeCapture } from "./store-capture.ts";
 import { WatchedClaim } from "./watched-claim.ts";
 
@@ -35,8 +36,9 @@ export async function readMoment(run: MomentRun, volumes: readonly LiveVolume[])
       snapshots.set(claim, await claim.volume.read());
       if (earlier !== undefined) await discardSnapshots(run, [earlier.snapshot]);
     } catch (error) {
-      claim.giveUp(explainMissing(error));
       if (earlier === undefined) failures.set(claim.name, explainMissing(error));
+      else warn(run, claim, error);
+      claim.giveUp("reading it a second time failed");
     }
   };
   try {
@@ -72,11 +74,17 @@ async function replaceChanges(run: MomentRun, claim: WatchedClaim, base: HeldVol
     if (!isFailure(error)) throw error;
     // If the watcher has ended, it tells why.
     await claim.request("describe");
-    claim.giveUp(explainMissing(error));
+    if (claim.isWatched && error.message !== MISMATCH) warn(run, claim, error);
+    claim.giveUp(error.message === MISMATCH ? MISMATCH : "storing what had changed failed");
     return base;
   } finally {
     claim.close();
   }
+}
+
+/** A reason is stored unencrypted, so restic's message, which may name files, is only shown. */
+function warn({ report }: MomentRun, { name }: WatchedClaim, error: unknown): void {
+  report({ type: "warning", message: `${name}: ${explainMissing(error)}` });
 }
 
 async function assess({ volume, reason, pausedMs }: WatchedClaim): Promise<Consistency> {

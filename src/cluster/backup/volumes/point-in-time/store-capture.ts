@@ -31,7 +31,7 @@ export async function storeCapture(
   /** @returns the node of the file or folder that restic has read */
   const upload = async (...args: readonly string[]) => {
     const { tree, paths } = await openTemporary(
-      await takeSnapshot(run, { claim, node, via }, ["--force", ...args]),
+      await takeSnapshot(run, { claim, node, via, isPartial: true }, ["--force", ...args]),
     );
     return findNode(store, tree, paths[0] ?? "");
   };

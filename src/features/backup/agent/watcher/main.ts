@@ -4,8 +4,10 @@ import { createInterface } from "node:readline";
 import type { Request } from "../../../../cluster/backup/volumes/point-in-time/protocol.ts";
 import { WatchedVolume } from "./watch-volume.ts";
 
-process.on("uncaughtException", ({ message }) => {
-  writeSync(1, `${JSON.stringify({ error: message })}\n`);
+// The reason is stored unencrypted, and the message of a failed system call names a file.
+process.on("uncaughtException", ({ message, code, syscall }: NodeJS.ErrnoException) => {
+  const error = code === undefined ? message : `${syscall ?? "a call"} failed with ${code} on its node`;
+  writeSync(1, `${JSON.stringify({ error })}\n`);
   process.exit(1);
 });
 

@@ -6,6 +6,7 @@ import {
   fchmodSync,
   fdatasyncSync,
   fstatSync,
+  ftruncateSync,
   mkdirSync,
   openSync,
   readlinkSync,
@@ -119,12 +120,14 @@ export class SetAside {
     }
   }
 
-  /** A clone takes space as the application overwrites the original. The error ends this process, which frees that space. */
+  /** A clone takes space as the application overwrites the original. The clones are given up once half of the free space is gone. */
   #guardSpace(): void {
     const floor = measureFree(this.#root).free / 2;
     const check = () => {
-      if (measureFree(this.#root).free < floor)
-        throw new Error("keeping the state of that moment would have filled the volume");
+      if (measureFree(this.#root).free >= floor) return;
+      // restic may have one open.
+      for (const clone of this.#clones) ftruncateSync(clone);
+      throw new Error("keeping the state of that moment would have filled the volume");
     };
     this.#guard = setInterval(check, SPACE_INTERVAL_MS).unref();
   }
