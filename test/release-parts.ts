@@ -52,6 +52,7 @@ export const releaseParts: readonly ReleasePart[] = [
       { name: "mkfs.xfs", package: "xfsprogs" },
       { name: "getfattr", package: "attr" },
       { name: "busybox", package: "busybox" },
+      { name: "python3", package: "python3" },
     ],
   },
   {

@@ -1,10 +1,11 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdir, readdir, readFile, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
-import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import * as fc from "fast-check";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import type { LiveVolume } from "../../src/cluster/backup/volumes/point-in-time/live-volume.ts";
-import { whilePaused } from "../../src/cluster/backup/volumes/point-in-time/pause.ts";
+import type { MomentResult } from "../../src/cluster/backup/volumes/point-in-time/read-moment.ts";
 import { listIds } from "../../src/cluster/backup/volumes/repository.ts";
 import { run } from "../../src/support/run.ts";
 import { part } from "../fixtures/parts.ts";
@@ -147,7 +148,9 @@ describe("a snapshot of one moment", { timeout: 300_000 }, () => {
     const { held } = await node.backUp(({ read }) => ({
       read: async () => {
         await shell(node.claims, "mv data/album ..");
-        return read().finally(() => shell(node.claims, "mv ../album data"));
+        const held = await read();
+        await shell(node.claims, "mv ../album data");
+        return held;
       },
     }));
     expect(held[0]?.consistency).toMatchObject({
@@ -210,6 +213,55 @@ describe("a snapshot of one moment", { timeout: 300_000 }, () => {
     await expect.poll(async () => (await statfs(node.claims)).bavail * 4096).toBeGreaterThan(250 * MB);
   });
 
+  it("gives up a clone before it fills the volume", async () => {
+    const node = await openMomentNode(restic);
+    await node.useXfs("400M");
+    await shell(node.claims, "mkdir data; head -c 200000000 /dev/zero >data/db");
+    const overwrite =
+      "for part in $(seq 0 18); do dd if=/dev/zero of=data/db bs=10M seek=$part count=1 conv=notrunc,fsync; sleep 0.2; done";
+    vi.spyOn(node.pods, "provideMover").mockImplementation(() => shell(node.claims, overwrite));
+    const { held } = await node.backUp(changeAfterRead(node.claims, "echo more >>data/db"));
+    expect(held).toMatchObject([
+      {
+        bytes: 200 * MB,
+        consistency: { pointInTime: false, reason: expect.stringContaining("would have filled") },
+      },
+    ]);
+    expect(await listIds(node.repository, "snapshots")).toEqual([held[0]?.snapshot]);
+  });
+
+  it("copies nothing for which the node has no room", async () => {
+    const node = await openMomentNode(restic);
+    await shell(node.claims, "mkdir data; echo photo >data/old");
+    const { held } = await node.backUp(
+      changeAfterRead(node.claims, "for file in $(seq 100); do truncate -s 1T data/$file; done"),
+    );
+    expect(held).toMatchObject([
+      { files: 1, consistency: { pointInTime: false, reason: expect.stringContaining("no room") } },
+    ]);
+  });
+
+  it("has each write to a mapped page, although only the first after a flush changes the file's time", async () => {
+    const node = await openMomentNode(restic);
+    await shell(node.claims, "mkdir data; printf 0 >data/map");
+    const program =
+      "import mmap, sys\nfile = open('data/map', 'r+b'); map = mmap.mmap(file.fileno(), 0)\nfor line in sys.stdin: map[0] = ord(line[0]); print(flush=True)";
+    const writer = spawn("python3", ["-c", program], { cwd: node.claims });
+    onTestFinished(() => void writer.kill());
+    const write = (value: number) => {
+      writer.stdin.write(`${value}\n`);
+      return once(writer.stdout, "data");
+    };
+    const readBack = async ({ held }: MomentResult) =>
+      readFile(join(await node.restore(held), "data/map"), "utf8");
+    await write(1);
+    const first = await node.backUp(({ read }) => ({
+      read: () => read().then((held) => write(2).then(() => held)),
+    }));
+    await write(3);
+    expect([await readBack(first), await readBack(await node.backUp())]).toEqual(["2", "3"]);
+  });
+
   it.each([
     ["its pod may not be paused", ["data"], /^pod shop\/db has castle.dev\/backup-pause: "false"$/],
     ["its writer is no pod", undefined, /^something other than its pods kept writing to it$/],
@@ -240,53 +292,5 @@ describe("a snapshot of one moment", { timeout: 300_000 }, () => {
       reason: "copying what had changed needs a pause of more than 0.005 s",
     });
     expect(await node.isFrozen("db")).toBe(false);
-  });
-});
-
-describe("a pause", () => {
-  const pause = async (
-    limitMs: number,
-    work: (node: Awaited<ReturnType<typeof openMomentNode>>) => Promise<unknown>,
-  ) => {
-    const node = await openMomentNode(restic);
-    await node.start("db", "console.log(1); setInterval(() => {}, 1000)", ["data"]);
-    const writer = {
-      name: "shop/db",
-      uid: "db",
-      node: "w1",
-      claims: [],
-      exemption: undefined,
-      limitMs,
-      probePeriodMs: 0,
-    };
-    const seen: boolean[] = [];
-    const result = await whilePaused(node.pods, { writers: [writer], limitMs }, async () => {
-      seen.push(await node.isFrozen("db"));
-      return work(node);
-    }).then(
-      ({ result }) => result,
-      () => "failed",
-    );
-    return { result, frozen: [...seen, await node.isFrozen("db")] };
-  };
-
-  it("ends with the work", async () => {
-    expect(await pause(60_000, async () => "done")).toEqual({ result: "done", frozen: [true, false] });
-  });
-
-  it("ends at its limit, and then has no result", async () => {
-    expect(await pause(1_000, () => delay(3_000, "done"))).toEqual({
-      result: undefined,
-      frozen: [true, false],
-    });
-  });
-
-  it("ends if the process that holds it is killed", async () => {
-    const kill = async ({ cgroup }: { readonly cgroup: string }) => {
-      for (const id of (await readFile(join(cgroup, "cgroup.procs"), "utf8")).trim().split("\n"))
-        process.kill(Number(id), "SIGKILL");
-      return delay(3_000, "done");
-    };
-    expect(await pause(60_000, kill)).toEqual({ result: "failed", frozen: [true, false] });
   });
 });

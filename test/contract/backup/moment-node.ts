@@ -65,8 +65,15 @@ export async function openMomentNode(restic: string) {
     key: new Secret("key"),
   };
   const session = {
-    ...{ api, repository, signal, backup: "one", unreachable: [], leftovers: [] },
-    ...{ onProgress: () => undefined, report: () => undefined, skips: () => false },
+    api,
+    repository,
+    signal,
+    backup: "one",
+    unreachable: [],
+    leftovers: [],
+    onProgress: () => undefined,
+    report: () => undefined,
+    skips: () => false,
     disks: [{ node: "w1", disk: "d1", restored: [] }],
     writer: { cluster: "", hypervisor: "lab:fort" },
   };
@@ -84,7 +91,12 @@ export async function openMomentNode(restic: string) {
     await rm(root, { recursive: true });
   });
   return {
-    ...{ root, claims, cgroup, pods, repository, runRestic },
+    root,
+    claims,
+    cgroup,
+    pods,
+    repository,
+    runRestic,
     isFrozen: async (pod: string) =>
       (await readFile(join(locateGroup(pod), "cgroup.freeze"), "utf8")) === "1\n",
 

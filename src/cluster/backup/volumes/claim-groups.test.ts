@@ -51,7 +51,13 @@ it("does not call a claim one moment if another that its pod writes to is not, o
     [],
   );
   const held = name("abcde").map((claim) => ({
-    ...{ claim, node: "", disk: "", snapshot: "", bytes: 0, files: 0, hook: false },
+    claim,
+    node: "",
+    disk: "",
+    snapshot: "",
+    bytes: 0,
+    files: 0,
+    hook: false,
     consistency: { pointInTime: claim !== "n/b" },
   }));
   expect(relateClaims(held, group?.written ?? []).map(({ consistency }) => consistency)).toEqual([

@@ -76,8 +76,6 @@ async function planPause(
         exemption === undefined &&
         candidates.some(({ claim }) => claim.comparison?.isSame === false && claims.includes(claim.name)),
     );
-  const findLimit = (paused: readonly Writer[]) =>
-    Math.min(MAX_PAUSE_MS, ...paused.map(({ limitMs }) => limitMs));
   const wanted = selectPausable(all);
   // Without the application's own load, the copy may be much faster.
   for (const { claim, copyMs } of all)
@@ -85,6 +83,10 @@ async function planPause(
   const candidates = all.filter(({ claim }) => claim.isWatched);
   const paused = selectPausable(candidates);
   return { candidates, writers, paused, limitMs: findLimit(paused) };
+}
+
+function findLimit(paused: readonly Writer[]): number {
+  return Math.min(MAX_PAUSE_MS, ...paused.map(({ limitMs }) => limitMs));
 }
 
 /** Sets each candidate's outcome. @returns the length of the pause */

@@ -60,10 +60,10 @@ export function unlessGone<T>(work: () => T): T | undefined {
 }
 
 /** Undefined also for a socket, which no backup has. */
-function readStats({ isShare }: Volume, path: string): Stats | undefined {
+function readStats(path: string, asksServer: boolean): Stats | undefined {
   const stats = unlessGone(() => lstatSync(toBytes(path)));
   if (stats?.isSocket() === true) return undefined;
-  if (!isShare || (stats?.isFile() !== true && stats?.isDirectory() !== true)) return stats;
+  if (!asksServer || (stats?.isFile() !== true && stats?.isDirectory() !== true)) return stats;
   // An NFS client answers from its cache for up to a minute, but asks the server when a file is opened.
   const file = unlessGone(() => openSync(toBytes(path), READ_FLAGS));
   if (file === undefined) return undefined;
@@ -86,7 +86,8 @@ function sign(stats: Stats): string {
 
 /** Undefined if nothing is at the path. */
 export function listFiles(volume: Volume, path = volume.root): Listed | undefined {
-  const stats = readStats(volume, path);
+  // An outdated answer only makes a file count as changed.
+  const stats = readStats(path, false);
   if (stats?.isDirectory() !== true) return stats && sign(stats);
   const entries = new Map<string, Listed>();
   for (const name of readNames(volume, path)) {
@@ -121,7 +122,7 @@ function findChange(
   listed: Listed | undefined,
   scope?: Scope,
 ): Change | typeof GONE | undefined {
-  const stats = readStats(search.volume, path);
+  const stats = readStats(path, search.volume.isShare);
   if (stats === undefined) return GONE;
   if (!stats.isDirectory())
     return sign(stats) === listed ? undefined : { path, stats, listed, kept: [], changed: new Map() };
