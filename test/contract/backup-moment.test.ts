@@ -7,6 +7,7 @@ import { describe, expect, it, onTestFinished, vi } from "vitest";
 import type { LiveVolume } from "../../src/cluster/backup/volumes/point-in-time/live-volume.ts";
 import type { MomentResult } from "../../src/cluster/backup/volumes/point-in-time/read-moment.ts";
 import { listIds } from "../../src/cluster/backup/volumes/repository.ts";
+import { CastleError } from "../../src/support/errors/castle-error.ts";
 import { run } from "../../src/support/run.ts";
 import { part } from "../fixtures/parts.ts";
 import { openMomentNode } from "./backup/moment-node.ts";
@@ -230,6 +231,16 @@ describe("a snapshot of one moment", { timeout: 300_000 }, () => {
     expect(await listIds(node.repository, "snapshots")).toEqual([held[0]?.snapshot]);
   });
 
+  it("ends although a file shrinks while it is copied", { timeout: 60_000 }, async () => {
+    const node = await openMomentNode(restic);
+    await shell(node.claims, "mkdir data; head -c 500000000 /dev/zero >data/log");
+    const isCopying = "find ../../../tmp.*/copies -size +1M 2>/dev/null | grep -q .";
+    const shrinking = shell(node.claims, `until ${isCopying}; do :; done; : >data/log`);
+    const { held } = await node.backUp(changeAfterRead(node.claims, "echo more >>data/log"));
+    await shrinking;
+    expect(held).toMatchObject([{ bytes: 0, consistency: { pointInTime: true } }]);
+  });
+
   it("copies nothing for which the node has no room", async () => {
     const node = await openMomentNode(restic);
     await shell(node.claims, "mkdir data; echo photo >data/old");
@@ -260,6 +271,18 @@ describe("a snapshot of one moment", { timeout: 300_000 }, () => {
     }));
     await write(3);
     expect([await readBack(first), await readBack(await node.backUp())]).toEqual(["2", "3"]);
+
+    // Here restic reads the file between two writes to one page, and that snapshot is the parent of the next.
+    vi.spyOn(node.pods, "provideMover").mockRejectedValueOnce(
+      new CastleError("volume/failed", { message: "no pod" }),
+    );
+    const failed = await node.backUp(({ read }) => ({
+      read: () =>
+        write(4)
+          .then(read)
+          .then((held) => write(5).then(() => held)),
+    }));
+    expect([await readBack(failed), await readBack(await node.backUp())]).toEqual(["4", "5"]);
   });
 
   it.each([

@@ -8,23 +8,25 @@ import { openMomentNode } from "./backup/moment-node.ts";
 
 const restic = await part("restic");
 
+const IDLE = "console.log(1); setInterval(() => {}, 1000)";
+const WRITER = {
+  name: "shop/db",
+  uid: "db",
+  node: "w1",
+  claims: [],
+  exemption: undefined,
+  limitMs: 0,
+  probePeriodMs: 0,
+};
+
 const pause = async (
   limitMs: number,
   work: (node: Awaited<ReturnType<typeof openMomentNode>>) => Promise<unknown>,
 ) => {
   const node = await openMomentNode(restic);
-  await node.start("db", "console.log(1); setInterval(() => {}, 1000)", ["data"]);
-  const writer = {
-    name: "shop/db",
-    uid: "db",
-    node: "w1",
-    claims: [],
-    exemption: undefined,
-    limitMs,
-    probePeriodMs: 0,
-  };
+  await node.start("db", IDLE, ["data"]);
   const seen: boolean[] = [];
-  const result = await whilePaused(node.pods, { writers: [writer], limitMs }, async () => {
+  const result = await whilePaused(node.pods, { writers: [WRITER], limitMs }, async () => {
     seen.push(await node.isFrozen("db"));
     return work(node);
   }).then(
@@ -43,6 +45,16 @@ const kill = async ({ cgroup }: { readonly cgroup: string }) => {
 describe("a pause", () => {
   it("ends with the work", async () => {
     expect(await pause(60_000, async () => "done")).toEqual({ result: "done", frozen: [true, false] });
+  });
+
+  it("ends as soon as its connection does", async () => {
+    const node = await openMomentNode(restic);
+    await node.start("db", IDLE, ["data"]);
+    const request = { writers: [WRITER], limitMs: 600_000 };
+    await expect(whilePaused(node.pods, request, () => Promise.reject(new Error("lost")))).rejects.toThrow(
+      "lost",
+    );
+    await expect.poll(() => node.isFrozen("db"), { timeout: 5_000 }).toBe(false);
   });
 
   it("ends at its limit, and then has no result", async () => {

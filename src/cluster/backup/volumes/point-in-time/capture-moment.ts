@@ -15,6 +15,8 @@ const MAX_MISSES = 2;
 const QUICK_WALK_MS = 100;
 /** No probe fails during a shorter pause, because its timeout is at least a second. */
 const HARMLESS_PAUSE_MS = 900;
+/** A copy that takes this many times the limit may still fit into a pause, because the application's load is gone then. */
+const TRIAL_FACTOR = 2;
 
 /** How an attempt has ended for a claim. `waiting`: another claim has used up the pause. */
 type Outcome = "captured" | "written" | "missed" | "slow" | "waiting";
@@ -77,9 +79,9 @@ async function planPause(
         candidates.some(({ claim }) => claim.comparison?.isSame === false && claims.includes(claim.name)),
     );
   const wanted = selectPausable(all);
-  // Without the application's own load, the copy may be much faster.
   for (const { claim, copyMs } of all)
-    if (wanted.length > 0 && copyMs > 2 * findLimit(wanted)) claim.giveUp(explainSlow(findLimit(wanted)));
+    if (wanted.length > 0 && copyMs > TRIAL_FACTOR * findLimit(wanted))
+      claim.giveUp(explainSlow(findLimit(wanted)));
   const candidates = all.filter(({ claim }) => claim.isWatched);
   const paused = selectPausable(candidates);
   return { candidates, writers, paused, limitMs: findLimit(paused) };
@@ -110,6 +112,7 @@ async function capture(run: MomentRun, attempt: Attempt): Promise<number> {
       const options = {
         isWide: isWide(candidate, limitMs),
         hasWriters: !isComplete || !isStill(attempt, candidate),
+        timeoutMs: TRIAL_FACTOR * MAX_PAUSE_MS,
       };
       candidate.copyMs = (await candidate.claim.request("capture", options))?.copyMs ?? 0;
       return "waiting";

@@ -36,7 +36,8 @@ exec 3<&0
     for group in $groups; do
       while [ -d $group ] && ! grep -qxE 'FROZEN|frozen 1' $group/$state; do sleep 0.001; done
     done
-    echo frozen; read -r _ <&3; kill -KILL $timer
+    echo frozen && read -r _ <&3 || true
+    kill -KILL $timer
   } & waiter=$!
   if wait $timer 2>/dev/null; then outcome=late; else outcome=thawed; fi
   set_all $thawed

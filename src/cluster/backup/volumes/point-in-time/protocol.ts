@@ -40,7 +40,7 @@ const verdictShape = z.object({ isSame: z.boolean() });
 /** The reply to each request, in the order of their use. */
 export const REPLY_SHAPES = {
   /** Lists the volume. Whatever is written afterward counts as a change. */
-  begin: z.object({}),
+  begin: z.object({ isSmb: z.boolean() }),
   /** Looks for changes in the whole volume. `settled` are the changed files that are no longer being written. */
   compare: z.object({ isSame: z.boolean(), walkMs: z.number(), settled: totalsShape }),
   /** Sets aside what has changed. If a file vanishes meanwhile, `confirm` notices that. */
@@ -71,6 +71,8 @@ export interface RequestOptions {
   readonly isWide?: boolean;
   /** For `capture`: a program that is not paused may be writing. */
   readonly hasWriters?: boolean;
+  /** For `capture`: it fails as soon as its copies turn out to need longer. */
+  readonly timeoutMs?: number;
 }
 
 export interface Request extends RequestOptions {

@@ -1,4 +1,4 @@
-import { isFailure } from "../../../../support/errors/failure.ts";
+import { ignoreFailure, isFailure } from "../../../../support/errors/failure.ts";
 import { MIB } from "../../../../support/units.ts";
 import { describeInconsistentDatabase } from "../../files/consistency.ts";
 import type { Consistency, HeldVolume } from "../../files/contents.ts";
@@ -9,6 +9,7 @@ import type { LiveVolume, MomentRun } from "./live-volume.ts";
 import { MISMATCH } from "./merge-trees.ts";
 import { discardSnapshots, storeCapture } from "./store-capture.ts";
 import { WatchedClaim } from "./watched-claim.ts";
+import { listWriters } from "./writers.ts";
 
 /** While more than this was written and finished during a read, as by an upload, another read is cheaper than a pause. */
 const BACKLOG = { files: 500, bytes: 64 * MIB };
@@ -30,7 +31,7 @@ export async function readMoment(run: MomentRun, volumes: readonly LiveVolume[])
   const snapshots = new Map<WatchedClaim, HeldVolume>();
   const failures = new Map<string, string>();
   const read = async (claim: WatchedClaim) => {
-    await claim.begin();
+    if ((await claim.begin())?.isSmb === true) await requireNoWriter(run, claim);
     const earlier = snapshots.get(claim);
     try {
       snapshots.set(claim, await claim.volume.read());
@@ -57,6 +58,13 @@ export async function readMoment(run: MomentRun, volumes: readonly LiveVolume[])
   const held: HeldVolume[] = [];
   for (const [claim, snapshot] of snapshots) held.push({ ...snapshot, consistency: await assess(claim) });
   return { held, failures };
+}
+
+/** Samba before 4.23 changes the time of a file that stays open only once, so no listing shows the later writes. */
+async function requireNoWriter({ api, signal }: MomentRun, claim: WatchedClaim): Promise<void> {
+  const writers = await listWriters(api, [], signal).catch(ignoreFailure);
+  if (writers?.every(({ claims }) => !claims.includes(claim.name)) !== true)
+    claim.giveUp("an SMB share does not show whether its pod writes to an open file");
 }
 
 function hasBacklog({ comparison }: WatchedClaim): boolean {

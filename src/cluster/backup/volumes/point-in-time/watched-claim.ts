@@ -29,17 +29,15 @@ export class WatchedClaim {
     return this.reason === undefined;
   }
 
-  /** From now on, each write counts as a change. */
-  async begin(): Promise<void> {
+  /** From now on, each write counts as a change. Undefined if it has been given up. */
+  async begin(): Promise<Reply<"begin"> | undefined> {
     const { node, binds, excluded, isShare } = this.volume;
-    if (this.#watcher !== undefined) return void (await this.request("begin", { excluded, isShare }));
+    if (this.#watcher !== undefined) return this.request("begin", { excluded, isShare });
     let failure = "";
     for (const bind of binds) {
       try {
         const watcher = (this.#watcher = await Watcher.open(this.#pods, node, bind));
-        return void (await this.volume.whileResponding(() =>
-          watcher.request("begin", { excluded, isShare }),
-        ));
+        return await this.volume.whileResponding(() => watcher.request("begin", { excluded, isShare }));
       } catch (error) {
         this.close();
         if (!isFailure(error)) throw error;
@@ -47,6 +45,7 @@ export class WatchedClaim {
       }
     }
     this.giveUp(`castle could not watch it: ${failure}`);
+    return undefined;
   }
 
   async compare(): Promise<void> {

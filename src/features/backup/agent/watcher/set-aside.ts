@@ -3,17 +3,20 @@ import {
   closeSync,
   constants,
   copyFileSync,
-  fchmodSync,
+  fchownSync,
   fdatasyncSync,
   fstatSync,
   ftruncateSync,
   mkdirSync,
   openSync,
   readlinkSync,
+  readSync,
   rmSync,
   statfsSync,
+  writeFileSync,
 } from "node:fs";
 import { formatBytes } from "../../../../support/format.ts";
+import { tryCall } from "../../../../support/try-call.ts";
 import { MIB } from "../../../../support/units.ts";
 import { type Change, READ_FLAGS, toBytes, unlessGone } from "./changes.ts";
 
@@ -25,6 +28,7 @@ const O_TMPFILE = 0o20000000 | constants.O_DIRECTORY;
 const RESERVED_SHARE = 0.16;
 const SPACE_INTERVAL_MS = 100;
 const COPIES = "copies";
+const BUFFER = Buffer.allocUnsafe(MIB);
 
 /** This process, as others on the node find it. */
 const SELF = `/proc/${readlinkSync("/proc/self")}`;
@@ -44,14 +48,56 @@ export function flushFiles(files: readonly Change[]): void {
   for (const file of files) withFile(file, fdatasyncSync);
 }
 
-/** Changes nothing but their ctime, which makes restic read them again. */
+/**
+ * Makes restic read them again next time. It may have read one between two writes to the same mapped page, of which the
+ * second changes no time. This `chown` changes only the ctime, but would clear a setuid or setgid bit.
+ */
 export function touchFiles(files: readonly Change[]): void {
-  for (const file of files) withFile(file, (opened) => fchmodSync(opened, fstatSync(opened).mode));
+  for (const file of files.filter(({ stats }) => (stats.mode & 0o6000) === 0))
+    tryCall(() => withFile(file, (opened) => fchownSync(opened, -1, -1)));
 }
 
 function measureFree(path: string): { readonly free: number; readonly size: number } {
   const { bavail, blocks, bsize } = statfsSync(path);
   return { free: bavail * bsize, size: blocks * bsize };
+}
+
+export function sumSizes(files: readonly Change[]): number {
+  return files.reduce((sum, { stats }) => sum + stats.size, 0);
+}
+
+/** Returns a function that counts the copied bytes. It checks the room each time, because other watchers copy too. */
+function limitCopy(total: number, timeoutMs: number): (bytes: number) => void {
+  const start = performance.now();
+  let done = 0;
+  const onProgress = (bytes: number) => {
+    done += bytes;
+    const { free, size } = measureFree(".");
+    if (total - done > Math.max(0, free - size * RESERVED_SHARE))
+      throw new Error(`its node's system disk has no room for the ${formatBytes(total)} that have changed`);
+    // After a fifth of the time, the speed so far shows whether the rest can be copied.
+    const elapsed = performance.now() - start;
+    if (elapsed > timeoutMs / 5 && elapsed * total > timeoutMs * done)
+      throw new Error(`copying the ${formatBytes(total)} that have changed would take too long`);
+  };
+  onProgress(0);
+  return onProgress;
+}
+
+/** `copyFileSync` cannot be limited, and never returns if the file shrinks meanwhile. */
+function copyContent(source: number, size: number, path: string, onProgress: (bytes: number) => void): void {
+  const copy = openSync(path, "wx", 0o600);
+  try {
+    for (let left = size; left > 0; ) {
+      const bytes = readSync(source, BUFFER, 0, Math.min(left, BUFFER.length), null);
+      if (bytes === 0) return;
+      writeFileSync(copy, BUFFER.subarray(0, bytes));
+      onProgress(bytes);
+      left -= bytes;
+    }
+  } finally {
+    closeSync(copy);
+  }
 }
 
 /** Clones in the volume's file system if that has them, as XFS does, and otherwise copies in the working directory. */
@@ -78,17 +124,14 @@ export class SetAside {
     return this.#contents.get(file);
   }
 
-  /** Leaves out a file that has vanished. @throws Error if the node lacks the space */
-  add(files: readonly Change[]): void {
+  /** Leaves out a file that has vanished. @throws Error if the node lacks the space, or copying takes too long */
+  add(files: readonly Change[], timeoutMs: number): void {
     const rest = files.filter((file) => file.stats.size < MIN_CLONE_BYTES || !this.#clone(file));
-    const bytes = rest.reduce((sum, { stats }) => sum + stats.size, 0);
-    const { free, size } = measureFree(".");
-    if (bytes > Math.max(0, free - size * RESERVED_SHARE))
-      throw new Error(`its node's system disk has no room for the ${formatBytes(bytes)} that have changed`);
+    const onProgress = limitCopy(sumSizes(rest), timeoutMs);
     mkdirSync(COPIES, { recursive: true });
     for (const [index, file] of rest.entries()) {
       withFile(file, (source) => {
-        copyFileSync(`${SELF}/fd/${source}`, `${COPIES}/${index}`);
+        copyContent(source, file.stats.size, `${COPIES}/${index}`, onProgress);
         this.#contents.set(file, String(index));
       });
     }

@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { lstatSync, readlinkSync } from "node:fs";
+import { lstatSync, readlinkSync, statfsSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import type {
   ChangedEntry,
@@ -22,12 +22,15 @@ import {
   unlessGone,
   type Volume,
 } from "./changes.ts";
-import { flushFiles, SetAside, touchFiles } from "./set-aside.ts";
+import { flushFiles, SetAside, sumSizes, touchFiles } from "./set-aside.ts";
 
 /** Two writes within one tick of a file system's clock have the same time. */
 const TICKS_MS = { fine: 20, wholeSeconds: 2_000 };
 /** A file that has not been written for this long is probably finished. */
 const SETTLED_AFTER_MS = 10_000;
+
+/** From statfs(2). */
+const SMB_TYPES = new Set([0xff534d42, 0xfe534d42]);
 
 /** Serves the requests of protocol.ts for one volume. */
 export class WatchedVolume {
@@ -48,28 +51,33 @@ export class WatchedVolume {
   /** A write to a mapped page changes its file's time only if the page was clean, so all are flushed after the listing. */
   async begin({ excluded = [], isShare = false }: RequestOptions): Promise<Reply<"begin">> {
     this.#volume = { ...this.#volume, excluded, isShare };
-    // A file that changed during an earlier read may since have been written through a page that was dirty already.
-    if (!isShare) touchFiles(selectFiles(this.#compared));
+    this.#compared = undefined;
     this.#listed = listFiles(this.#volume) ?? "";
     await this.#waitForTick();
     execFileSync("sync", ["-f", this.#volume.root]);
-    return {};
+    return { isSmb: SMB_TYPES.has(statfsSync(this.#volume.root).type >>> 0) };
   }
 
   compare(): Reply<"compare"> {
     this.#setAside.clear();
     const start = performance.now();
     const { root } = findChanges(this.#volume, this.#listed);
+    const walkMs = performance.now() - start;
+    if (this.#compared === undefined && !this.#volume.isShare) touchFiles(selectFiles(root));
     this.#compared = root;
     const settled = selectFiles(root).filter(({ stats }) => Date.now() - stats.ctimeMs > SETTLED_AFTER_MS);
     return {
       isSame: root === undefined,
-      walkMs: performance.now() - start,
-      settled: { files: settled.length, bytes: settled.reduce((sum, { stats }) => sum + stats.size, 0) },
+      walkMs,
+      settled: { files: settled.length, bytes: sumSizes(settled) },
     };
   }
 
-  async capture({ isWide = false, hasWriters = false }: RequestOptions): Promise<Reply<"capture">> {
+  async capture({
+    isWide = false,
+    hasWriters = false,
+    timeoutMs = 0,
+  }: RequestOptions): Promise<Reply<"capture">> {
     this.#scope = isWide ? undefined : (this.#compared ?? NOTHING);
     this.#captured = findChanges(this.#volume, this.#listed, this.#scope);
     const { root } = this.#captured;
@@ -80,7 +88,7 @@ export class WatchedVolume {
       flushFiles(files);
     }
     const start = performance.now();
-    this.#setAside.add(files);
+    this.#setAside.add(files, timeoutMs);
     this.#described = root && this.#describeEntry("", root);
     return { copyMs: performance.now() - start };
   }
