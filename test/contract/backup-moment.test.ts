@@ -1,66 +1,17 @@
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdir, readdir, readFile, stat, statfs } from "node:fs/promises";
+import { mkdir, readFile, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import type { LiveVolume } from "../../src/cluster/backup/volumes/point-in-time/live-volume.ts";
 import type { MomentResult } from "../../src/cluster/backup/volumes/point-in-time/read-moment.ts";
 import { listIds } from "../../src/cluster/backup/volumes/repository.ts";
 import { CastleError } from "../../src/support/errors/castle-error.ts";
-import { run } from "../../src/support/run.ts";
 import { part } from "../fixtures/parts.ts";
+import { changeAfterRead, count, describeTree, expectOneMoment, MB, shell } from "./backup/moment-files.ts";
 import { openMomentNode } from "./backup/moment-node.ts";
 
 const restic = await part("restic");
-
-const shell = async (cwd: string, script: string) => (await run("bash", ["-ec", script], { cwd })).stdout;
-
-/** Everything that a restore preserves, for each entry. */
-const describeTree = (folder: string) =>
-  shell(
-    folder,
-    String.raw`export LC_ALL=C
-    { find . -mindepth 1 \( -type d -printf '%p %m %U %G %T@\n' -o -printf '%p %y %m %U %G %T@ %s %n %l\n' \)
-      find . -type f -exec sha256sum {} +; find . -mindepth 1 -exec getfattr -hd {} + | paste -s; } | tr '\t' '\n' | sort | cat -v`,
-  );
-
-/** Runs a script in the claim's folder right after its first read. */
-function changeAfterRead(folder: string, script: string) {
-  let isFirst = true;
-  return ({ read }: LiveVolume) => ({
-    read: async () => {
-      const held = await read();
-      if (isFirst) await shell(folder, script);
-      isFirst = false;
-      return held;
-    },
-  });
-}
-
-/** Writes 1, 2, 3… to each place in turn, so at any moment they descend by at most one. */
-const count = (places: readonly (readonly [string, number])[]) => `
-const places = ${JSON.stringify(places)}.map(([path, at]) => [fs.openSync(path, fs.constants.O_RDWR | fs.constants.O_CREAT), at]);
-for (let next = 1; ; next += 1) {
-  for (const [file, at] of places) fs.writeSync(file, String(next).padStart(12), at);
-  if (next === 1) fs.writeSync(1, "started");
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
-}`;
-
-async function expectOneMoment(folder: string, places: readonly (readonly [string, number])[]) {
-  const numbers = await Promise.all(
-    places.map(async ([path, at]) =>
-      Number((await readFile(join(folder, path))).toString("latin1", at, at + 12)),
-    ),
-  );
-  const [first = 0] = numbers;
-  expect(first).toBeGreaterThan(1);
-  expect(numbers).toEqual(
-    numbers.map((number) => Math.min(first, Math.max(first - 1, number))).toSorted((a, b) => b - a),
-  );
-}
-
-const MB = 1_000_000;
 
 describe("a snapshot of one moment", { timeout: 300_000 }, () => {
   it("has claims that one pod writes to in the same state, and leaves a repository that restic accepts", async () => {
@@ -110,6 +61,62 @@ describe("a snapshot of one moment", { timeout: 300_000 }, () => {
     expect(await describeTree(await node.restore(held))).toBe(await describeTree(node.claims));
     expect(await listIds(node.repository, "snapshots")).toHaveLength(1);
     await node.runRestic("check", "--read-data");
+  });
+
+  it.each([
+    ["mv inbox/trip albums", "albums/trip/photo", "1"],
+    ["echo 2 >inbox/trip/photo; setfattr -n user.sum -v 2 inbox/trip/photo", "inbox/trip/photo", "2"],
+  ])("has the extended attributes after %s", async (change, path, value) => {
+    const node = await openMomentNode(restic);
+    await shell(
+      node.claims,
+      "mkdir -p data/{inbox/trip,albums}; cd data/inbox/trip; echo 1 >photo; setfattr -n user.sum -v 1 photo",
+    );
+    const { held } = await node.backUp(changeAfterRead(join(node.claims, "data"), change));
+    expect(
+      (await shell(await node.restore(held), `getfattr --only-values -n user.sum data/${path}`)).trim(),
+    ).toBe(value);
+  });
+
+  it("is not stored while a prune runs, which would delete its trees", async () => {
+    const node = await openMomentNode(restic);
+    await shell(node.claims, "mkdir data; echo 1 >data/file");
+    const write = node.repository.storage.write.bind(node.repository.storage);
+    let prune: ChildProcess | undefined;
+    onTestFinished(() => void prune?.kill("SIGKILL"));
+    vi.spyOn(node.repository.storage, "write").mockImplementation(async (name, content) => {
+      if (name.includes("/data/")) {
+        prune = spawn(restic, ["prune", "--no-cache", "--limit-download=1"], {
+          env: { RESTIC_REPOSITORY: join(node.root, "place/fort.volumes"), RESTIC_PASSWORD: "key" },
+          stdio: "ignore",
+        });
+        await expect.poll(() => listIds(node.repository, "locks")).toHaveLength(1);
+        prune.kill("SIGSTOP");
+      }
+      return write(name, content);
+    });
+    await expect(node.backUp(changeAfterRead(node.claims, "echo 2 >data/file"))).rejects.toMatchObject({
+      code: "backup/locked",
+    });
+    prune?.kill("SIGCONT");
+    await expect.poll(() => prune?.exitCode).toBe(0);
+    await node.runRestic("prune");
+    await node.runRestic("check");
+  });
+
+  it("needs no watcher for a claim whose pods are stopped", async () => {
+    const node = await openMomentNode(restic);
+    await shell(node.claims, "mkdir data; echo 1 >data/file");
+    vi.spyOn(node.pods, "provideWatcher").mockRejectedValue(
+      new CastleError("volume/not-mounted", { message: "no image" }),
+    );
+    const records = [await node.backUp(), await node.backUp(undefined, true)].map(
+      ({ held }) => held[0]?.consistency,
+    );
+    expect(records).toEqual([
+      { pointInTime: false, reason: "castle could not watch it: no image", databases: [] },
+      undefined,
+    ]);
   });
 
   it("equals the volume after random changes", async () => {
@@ -283,37 +290,5 @@ describe("a snapshot of one moment", { timeout: 300_000 }, () => {
           .then((held) => write(5).then(() => held)),
     }));
     expect([await readBack(failed), await readBack(await node.backUp())]).toEqual(["4", "5"]);
-  });
-
-  it.each([
-    ["its pod may not be paused", ["data"], /^pod shop\/db has castle.dev\/backup-pause: "false"$/],
-    ["its writer is no pod", undefined, /^something other than its pods kept writing to it$/],
-  ])("is not claimed if %s, but the files are stored, and their databases named", async (_, used, reason) => {
-    const node = await openMomentNode(restic);
-    await shell(
-      node.claims,
-      "mkdir -p data/pg other; echo 17 >data/pg/PG_VERSION; echo x >data/postgres.pdf; sqlite3 data/app 'create table t(a)'",
-    );
-    await node.start("db", count([["data/db", 0]]), used, {
-      annotations: { "castle.dev/backup-pause": "false" },
-    });
-    const { held } = await node.backUp();
-    expect(held.map(({ consistency }) => consistency)).toEqual([
-      { pointInTime: false, reason: expect.stringMatching(reason), databases: ["PostgreSQL", "SQLite"] },
-      { pointInTime: true },
-    ]);
-    expect(await readdir(join(await node.restore(held), "data"))).toContain("db");
-  });
-
-  it("is not claimed if the copy needs more time than the pod's probe tolerates", async () => {
-    const node = await openMomentNode(restic);
-    await shell(node.claims, "mkdir data; head -c 200000000 /dev/zero >data/db");
-    const livenessProbe = { failureThreshold: 1, timeoutSeconds: 0.01 };
-    await node.start("db", count([["data/db", 0]]), ["data"], { container: { livenessProbe } });
-    expect((await node.backUp()).held[0]?.consistency).toMatchObject({
-      pointInTime: false,
-      reason: "copying what had changed needs a pause of more than 0.005 s",
-    });
-    expect(await node.isFrozen("db")).toBe(false);
   });
 });

@@ -130,12 +130,13 @@ export async function openMomentNode(restic: string) {
     },
 
     /** Backs up all claims as one group. @param adapt replaces parts of a volume */
-    async backUp(adapt: (volume: LiveVolume) => Partial<LiveVolume> = () => ({})) {
+    async backUp(adapt: (volume: LiveVolume) => Partial<LiveVolume> = () => ({}), isStopped = false) {
       await prepareRepository(session, "w1");
       const { volumes } = await findDiskFolders(session);
       return readMoment(
         openMomentRun(session, pods),
         volumes.map((volume) => ({ ...volume, ...adapt(volume) })),
+        isStopped,
       );
     },
 

@@ -38,7 +38,7 @@ it("names the annotation for a database, unless its pods were stopped already", 
   const stopped = JSON.stringify(
     describeInconsistentDatabase({ claim, consistency: database, stopped: true }),
   );
-  expect(stopped).toContain("something else writes to it");
+  expect(stopped).toContain("stopped already");
   expect(stopped).not.toContain("backup-stop");
 });
 

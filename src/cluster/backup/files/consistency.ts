@@ -39,7 +39,7 @@ export function describeInconsistentDatabase(held: ConsistencyRecord): DatabaseF
   if (consistency?.pointInTime !== false || (consistency.databases ?? []).length === 0) return undefined;
   const remedy =
     stopped === true
-      ? "Its pods were stopped, so something else writes to it. Stop that writer during backups"
+      ? "Its pods were stopped already, so remove that cause"
       : `Add the annotation castle.dev/backup-stop: "true" to the pod's template`;
   return {
     message: `The backup of ${claim} may be corrupt: it is ${describeConsistency(held)}. ${remedy}`,

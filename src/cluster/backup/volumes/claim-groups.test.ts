@@ -1,7 +1,8 @@
 import { expect, it } from "vitest";
 import { Pods } from "../../../clients/kubernetes/model/pod.ts";
-import { groupClaims } from "./claim-groups.ts";
+import { findSplitClaims, groupClaims } from "./claim-groups.ts";
 import { relateClaims } from "./point-in-time/read-moment.ts";
+import { describeWriter } from "./point-in-time/writers.ts";
 
 const buildPod = (claims: string, annotations = {}, readOnly = "") =>
   Pods.shape.parse({
@@ -42,6 +43,12 @@ it("stops no more claims than the annotation or a killed backup asks for", () =>
     "d 0 true",
     "e 0 false",
   ]);
+});
+
+it("names the claims of a pod that has started too late to have them read together", () => {
+  const groups = groupClaims(name("abcd"), [buildPod("ab")], []);
+  const writers = ["ab", "cd"].flatMap((claims) => describeWriter(buildPod(claims), []) ?? []);
+  expect([...findSplitClaims(groups, writers).keys()]).toEqual(name("cd"));
 });
 
 it("does not call a claim one moment if another that its pod writes to is not, or is missing", () => {

@@ -2,7 +2,7 @@ import { listClaimNames, type Pod, Pods, UNFINISHED } from "../../../clients/kub
 import { list } from "../../../clients/kubernetes/model/read.ts";
 import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import { findHook } from "./backup-hooks.ts";
-import { describeWriter } from "./point-in-time/writers.ts";
+import { describeWriter, type Writer } from "./point-in-time/writers.ts";
 import type { Hook } from "./run-hooks.ts";
 import type { SnapshotRun } from "./take-snapshot.ts";
 
@@ -26,6 +26,30 @@ export async function listClaimGroups(
     claims,
     pods,
     run.leftovers.map(({ claim }) => formatClaim(claim)),
+  );
+}
+
+/**
+ * A pod that has started since the groups were formed may have written to claims of several, at different moments.
+ * @returns the reason for each of those claims
+ */
+export function findSplitClaims(
+  groups: readonly ClaimGroup[],
+  writers: readonly Writer[],
+): ReadonlyMap<string, string> {
+  const plain = groups.filter(({ hooks, isStopped }) => hooks.length === 0 && !isStopped);
+  return new Map(
+    writers
+      .filter(
+        ({ claims }) =>
+          plain.filter((group) => group.claims.some((claim) => claims.includes(claim))).length > 1,
+      )
+      .flatMap(({ name, claims }) =>
+        claims.map((claim) => [
+          claim,
+          `pod ${name} started during the backup, and writes to other claims too`,
+        ]),
+      ),
   );
 }
 

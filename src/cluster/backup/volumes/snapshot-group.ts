@@ -46,7 +46,7 @@ export async function snapshotGroup(run: GroupRun, group: ClaimGroup): Promise<M
       for (const { namespace, pod } of hooks)
         run.onProgress(`running the command of pod ${namespace}/${pod}`);
       return await withHooks(run.api, { hooks, report: run.report, signal: run.signal }, () =>
-        readMoment(run, volumes),
+        readMoment(run, volumes, group.isStopped),
       );
     } finally {
       for (const { release } of mounts) await release();

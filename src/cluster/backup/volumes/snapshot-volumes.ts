@@ -3,7 +3,7 @@ import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { groupBy } from "../../../support/group-by.ts";
 import { mapLimit } from "../../../support/map-limit.ts";
 import type { HeldVolume } from "../files/contents.ts";
-import { listClaimGroups } from "./claim-groups.ts";
+import { findSplitClaims, listClaimGroups } from "./claim-groups.ts";
 import { takeBaseBackup } from "./claims/base-backup.ts";
 import { findRestoredSnapshot } from "./claims/checked-mark.ts";
 import { isDeleted } from "./claims/mounts.ts";
@@ -12,6 +12,7 @@ import type { TemporaryPods } from "./claims/temporary-pods.ts";
 import { findDiskFolders } from "./disk-folders.ts";
 import { openMomentRun } from "./point-in-time/live-volume.ts";
 import type { MomentResult } from "./point-in-time/read-moment.ts";
+import { listWriters } from "./point-in-time/writers.ts";
 import { prepareRepository } from "./repository-upkeep.ts";
 import { parseHeldClaim } from "./restore-plan.ts";
 import { type GroupRun, snapshotGroup } from "./snapshot-group.ts";
@@ -74,6 +75,15 @@ export async function snapshotVolumes(
   await Promise.all([...lanes].map(async ([node, own]) => node === undefined || mapLimit(own, 1, attempt)));
   await mapLimit(lanes.get(undefined) ?? [], PARALLEL_COPIES, attempt);
   if (errors.length > 0) throw errors[0];
+  // If the API is gone by now, the snapshots are still worth storing.
+  const writers =
+    groups.length > 1 ? await listWriters(run.api, [], run.signal).catch(ignoreFailure) : undefined;
+  const split = findSplitClaims(groups, writers ?? []);
+  for (const volume of [...result.folders.held, ...result.claims.held]) {
+    const reason = split.get(volume.claim);
+    if (reason !== undefined && volume.consistency?.pointInTime === true)
+      volume.consistency = { ...volume.consistency, pointInTime: false, reason };
+  }
   return result;
 }
 

@@ -1,7 +1,16 @@
 import { CastleError } from "../../../../support/errors/castle-error.ts";
 import { sha256 } from "../../../../support/sha256.ts";
 import type { ChangedEntry, Totals } from "./protocol.ts";
-import { buildNode, formatTree, parseTree, type Tree, type TreeNode } from "./tree-nodes.ts";
+import {
+  buildNode,
+  formatNode,
+  formatTree,
+  hasAttributes,
+  parseNode,
+  parseTree,
+  type Tree,
+  type TreeNode,
+} from "./tree-nodes.ts";
 import type { TreeStore } from "./tree-store.ts";
 
 export interface MergeRequest {
@@ -23,15 +32,12 @@ export interface MergedTrees {
   readonly trees: readonly string[];
   /** What it has more than the base. */
   readonly added: Totals;
-  /** The volume uses extended attributes, and no snapshot has those of a new entry. */
-  readonly lacksAttributes: boolean;
+  /** An entry next to a change has extended attributes, which the watcher cannot read. */
+  readonly usesAttributes: boolean;
 }
 
 /** The same entry in the base and in the later snapshot. */
 type Sources = readonly (TreeNode | undefined)[];
-
-/** A restore leaves it out. */
-const SELINUX_LABEL = "security.selinux";
 
 export async function readFolder(
   store: TreeStore,
@@ -43,7 +49,7 @@ export async function readFolder(
 /** The node at a path, such as /var/mnt, in the snapshot with this root tree. */
 export async function findNode(store: TreeStore, tree: string, path: string): Promise<TreeNode | undefined> {
   let node: TreeNode | undefined = { name: "", type: "dir", subtree: tree };
-  for (const name of splitPath(path)) node = (await readFolder(store, node)).get(name);
+  for (const name of splitPath(path)) node = parseNode((await readFolder(store, node)).get(name));
   return node;
 }
 
@@ -58,65 +64,63 @@ function splitPath(path: string): readonly string[] {
 export async function mergeTrees(store: TreeStore, request: MergeRequest): Promise<MergedTrees> {
   const trees: string[] = [];
   const added = { files: 0, bytes: 0 };
-  const attributes = { areUsed: false, areUnknown: false };
-  const save = (tree: Tree) => sha256(trees[trees.push(formatTree(tree)) - 1] ?? "");
-  const readAll = (sources: Sources) => Promise.all(sources.map((node) => readFolder(store, node)));
+  let usesAttributes = false;
+  const save = (tree: Tree) => {
+    const json = formatTree(tree);
+    trees.push(json);
+    return sha256(json);
+  };
+  const read = async (node: TreeNode | undefined) => {
+    const tree = await readFolder(store, node);
+    usesAttributes ||= [...tree.values()].some(hasAttributes);
+    return tree;
+  };
+  const select = (folders: readonly Tree[], name: string) =>
+    folders.map((folder) => parseNode(folder.get(name)));
 
   const count = async (node: TreeNode | undefined, sign: 1 | -1): Promise<void> => {
     if (node?.type === "file")
       Object.assign(added, { files: added.files + sign, bytes: added.bytes + sign * (node.size ?? 0) });
-    for (const entry of (await readFolder(store, node)).values()) await count(entry, sign);
+    for (const entry of (await read(node)).values()) await count(parseNode(entry), sign);
   };
 
   const mergeEntry = async (entry: ChangedEntry, sources: Sources): Promise<TreeNode> => {
     const same = sources.findLast((source) => source?.inode === entry.inode);
-    attributes.areUnknown ||= same === undefined;
     const node = { ...buildNode(entry), extended_attributes: same?.extended_attributes };
     const [before] = sources;
     if (node.type !== "dir" || before?.type !== "dir") await count(before, -1);
     if (node.type === "dir") return { ...node, subtree: await mergeFolder(entry, sources) };
     if (node.type !== "file") return node;
-    const stored = request.contents.get(entry.content ?? "");
+    const stored = parseNode(request.contents.get(entry.content ?? ""));
     if (stored === undefined || (stored.size ?? 0) !== entry.size) throw mismatchError();
     await count(stored, 1);
     return { ...node, size: entry.size, content: stored.content ?? [] };
   };
 
   const mergeFolder = async ({ kept, changed }: ChangedEntry, sources: Sources): Promise<string> => {
-    const folders = await readAll(sources);
-    const [before = new Map<string, TreeNode>()] = folders;
-    attributes.areUsed ||= [...sources, ...before.values()].some(hasAttributes);
-    const tree = new Map<string, TreeNode>();
+    const folders = await Promise.all(sources.map(read));
+    const [before = new Map<string, string>()] = folders;
+    const tree = new Map<string, string>();
     for (const name of kept) tree.set(name, before.get(name) ?? throwMismatch());
     for (const entry of changed)
-      tree.set(
-        entry.name,
-        await mergeEntry(
-          entry,
-          folders.map((folder) => folder.get(entry.name)),
-        ),
-      );
-    for (const [name, node] of before) if (!tree.has(name)) await count(node, -1);
+      tree.set(entry.name, formatNode(await mergeEntry(entry, select(folders, entry.name))));
+    for (const [name, node] of before) if (!tree.has(name)) await count(parseNode(node), -1);
     return save(tree);
   };
 
   /** Each folder above the volume has only the next one in it. */
   const mergeAbove = async ([name = "", ...rest]: readonly string[], sources: Sources): Promise<string> => {
-    const below = (await readAll(sources)).map((folder) => folder.get(name));
+    const below = select(await Promise.all(sources.map(read)), name);
     const node =
       rest.length === 0
         ? await mergeEntry({ ...request.root, name }, below)
         : { ...(below[0] ?? throwMismatch()), subtree: await mergeAbove(rest, below) };
-    return save(new Map([[name, node]]));
+    return save(new Map([[name, formatNode(node)]]));
   };
 
   const roots = [request.base, request.later].map((subtree) => ({ name: "", type: "dir", subtree }));
   const tree = await mergeAbove(splitPath(request.path), roots);
-  return { tree, trees, added, lacksAttributes: attributes.areUsed && attributes.areUnknown };
-}
-
-function hasAttributes(node: TreeNode | undefined): boolean {
-  return node?.extended_attributes?.some(({ name }) => name !== SELINUX_LABEL) === true;
+  return { tree, trees, added, usesAttributes };
 }
 
 /** As when a folder is moved away and back while restic reads it. */

@@ -24,9 +24,14 @@ export interface MomentResult {
 /**
  * Takes snapshots of these volumes as they were at one moment. It reads them while their applications run. If nothing
  * has changed meanwhile, that is all. Otherwise it sets aside what has changed, and replaces that in the snapshots.
+ * @param isStopped no pod uses them
  * @throws CastleError backup/… if the repository fails
  */
-export async function readMoment(run: MomentRun, volumes: readonly LiveVolume[]): Promise<MomentResult> {
+export async function readMoment(
+  run: MomentRun,
+  volumes: readonly LiveVolume[],
+  isStopped = false,
+): Promise<MomentResult> {
   const claims = volumes.map((volume) => new WatchedClaim(run.pods, volume));
   const snapshots = new Map<WatchedClaim, HeldVolume>();
   const failures = new Map<string, string>();
@@ -56,7 +61,8 @@ export async function readMoment(run: MomentRun, volumes: readonly LiveVolume[])
     for (const claim of claims) claim.close();
   }
   const held: HeldVolume[] = [];
-  for (const [claim, snapshot] of snapshots) held.push({ ...snapshot, consistency: await assess(claim) });
+  for (const [claim, snapshot] of snapshots)
+    held.push({ ...snapshot, consistency: await assess(claim, isStopped) });
   return { held, failures };
 }
 
@@ -95,7 +101,12 @@ function warn({ report }: MomentRun, { name }: WatchedClaim, error: unknown): vo
   report({ type: "warning", message: `${name}: ${explainMissing(error)}` });
 }
 
-async function assess({ volume, reason, pausedMs }: WatchedClaim): Promise<Consistency> {
+/** Undefined if only the stop of its pods vouches for it, which is not enough for a share that other machines can write to. */
+async function assess(
+  { volume, reason, pausedMs, lacksWatcher }: WatchedClaim,
+  isStopped: boolean,
+): Promise<Consistency | undefined> {
+  if (lacksWatcher && isStopped && !volume.isShare) return undefined;
   if (reason === undefined) return { pointInTime: true, pausedMs };
   return { pointInTime: false, pausedMs, reason, databases: await findDatabases(volume) };
 }
@@ -109,7 +120,7 @@ export function relateClaims(
   written: readonly (readonly string[])[],
 ): readonly HeldVolume[] {
   const isOfMoment = (name: string) =>
-    held.some(({ claim, consistency }) => claim === name && consistency?.pointInTime);
+    held.some(({ claim, consistency }) => claim === name && consistency?.pointInTime !== false);
   return held.map((volume) => {
     const other = written
       .flatMap((claims) => (claims.includes(volume.claim) ? claims : []))

@@ -1,11 +1,12 @@
 import { ignoreFailure } from "../../../../support/errors/failure.ts";
 import type { HeldVolume } from "../../files/contents.ts";
 import { HOST } from "../claims/temporary-pods.ts";
-import { runRestic } from "../restic.ts";
+import { runLocking } from "../repository-upkeep.ts";
 import { takeSnapshot } from "../take-snapshot.ts";
 import type { LiveVolume, MomentRun } from "./live-volume.ts";
 import { findNode, mergeTrees, mismatchError, readFolder } from "./merge-trees.ts";
 import type { Capture } from "./protocol.ts";
+import { formatNode } from "./tree-nodes.ts";
 
 /**
  * Stores what the watcher has set aside, and combines it with the snapshot that was read before. That snapshot is
@@ -19,9 +20,8 @@ export async function storeCapture(
   { root, totals, copies, clones }: Capture,
 ): Promise<HeldVolume> {
   if (root === undefined) return base;
-  const { api, pods, repository, signal } = run;
   const { claim, node } = volume;
-  const [store, mover] = await Promise.all([run.openTrees(), pods.provideMover(node)]);
+  const [store, mover] = await Promise.all([run.openTrees(), run.pods.provideMover(node)]);
   const via = { pod: mover };
   const superseded: string[] = [];
   const openTemporary = ({ snapshot }: Pick<HeldVolume, "snapshot">) => {
@@ -41,12 +41,12 @@ export async function storeCapture(
     );
     for (const clone of clones) {
       const stored = await upload("--stdin-from-command", "cat", HOST + clone);
-      if (stored !== undefined) contents.set(clone, stored);
+      if (stored !== undefined) contents.set(clone, formatNode(stored));
     }
     const { summary, ...original } = await store.readSnapshot(base.snapshot);
     const request = { base: original.tree, path: original.paths[0] ?? "", root, contents };
     let merged = await mergeTrees(store, request);
-    if (merged.lacksAttributes)
+    if (merged.usesAttributes)
       merged = await mergeTrees(store, {
         ...request,
         later: (await openTemporary(await volume.read())).tree,
@@ -60,9 +60,9 @@ export async function storeCapture(
       trees,
     );
     superseded.push(snapshot);
-    // restic reads each folder, and looks up each part of each file.
-    const args = ["stats", "--mode=raw-data", "--no-lock", snapshot];
-    await runRestic(api, { repository, node, via, args, discardsOutput: true, signal });
+    // restic reads each folder, and looks up each part of each file. A prune that began before the snapshot existed would
+    // delete its trees, so this takes a lock: that prune has then ended, and what it has deleted is noticed.
+    await runLocking(run, { node, via, args: ["stats", "--mode=raw-data", snapshot], discardsOutput: true });
     superseded.splice(-1, 1, base.snapshot);
     return { ...base, ...totals, snapshot };
   } finally {

@@ -10,25 +10,50 @@ const nodeShape = z.looseObject({
   size: z.int().optional(),
   content: z.array(z.string()).nullish(),
   subtree: z.string().optional(),
-  extended_attributes: z.array(z.looseObject({ name: z.string() })).optional(),
+  extended_attributes: z.array(z.unknown()).optional(),
 });
-const treeShape = z.object({ nodes: z.array(nodeShape).nullable() });
 
 export type TreeNode = z.infer<typeof nodeShape>;
-export type Tree = ReadonlyMap<string, TreeNode>;
+/** The JSON of each entry. It is parsed only if needed, because a folder may have a hundred thousand. */
+export type Tree = ReadonlyMap<string, string>;
 
-/** These have 64 bits, so they are text here. A quote in a name is escaped, and therefore never matches. */
+/* A quote in a string is escaped, so these patterns match only the structure. */
+const NODE_START = /\{"name":"((?:[^"\\]|\\.)*)","type":"/g;
+/** These have 64 bits, so they are text here. */
 const WIDE_NUMBER = /"(inode|device_id|device)":"?(\d+)"?/g;
+/** A restore leaves out SELinux's label. */
+const ATTRIBUTE = /\{"name":"(?!security\.selinux")(?:[^"\\]|\\.)*","value":/;
 
 export function parseTree(json: string): Tree {
-  const { nodes } = treeShape.parse(JSON.parse(json.replaceAll(WIDE_NUMBER, '"$1":"$2"')));
-  return new Map((nodes ?? []).map((node) => [unquoteName(node.name), node]));
+  const starts = Array.from(json.matchAll(NODE_START), ({ 1: name, index }) => ({ name, index }));
+  return new Map(
+    starts.map(({ name, index }, position) => {
+      const end = (starts[position + 1]?.index ?? json.lastIndexOf("}")) - 1;
+      return [unquoteName(JSON.parse(`"${name}"`)), json.slice(index, end)];
+    }),
+  );
 }
 
 /** restic needs the entries in the order of their bytes. */
 export function formatTree(tree: Tree): string {
-  const nodes = [...tree].toSorted(([one], [other]) => (one < other ? -1 : 1)).map(([, node]) => node);
-  return `${JSON.stringify({ nodes }).replaceAll(WIDE_NUMBER, '"$1":$2')}\n`;
+  return `{"nodes":[${[...tree.keys()]
+    .toSorted()
+    .map((name) => tree.get(name))
+    .join()}]}\n`;
+}
+
+export function parseNode(json: string | undefined): TreeNode | undefined {
+  return json === undefined
+    ? undefined
+    : nodeShape.parse(JSON.parse(json.replaceAll(WIDE_NUMBER, '"$1":"$2"')));
+}
+
+export function formatNode({ name, type, ...rest }: TreeNode): string {
+  return JSON.stringify({ name, type, ...rest }).replaceAll(WIDE_NUMBER, '"$1":$2');
+}
+
+export function hasAttributes(json: string): boolean {
+  return ATTRIBUTE.test(json);
 }
 
 const ESCAPES: Readonly<Record<string, string>> = {

@@ -4,6 +4,7 @@
  */
 import { decompress } from "fzstd";
 import { z } from "zod";
+import { ignoreCode } from "../../../../support/errors/failure.ts";
 import { parseJson } from "../../../../support/json.ts";
 import { sha256 } from "../../../../support/sha256.ts";
 import { tryCall } from "../../../../support/try-call.ts";
@@ -61,6 +62,17 @@ export class TreeStore {
 
   /** @returns its JSON @throws CastleError backup/damaged, backup/place */
   async readTree(id: string): Promise<string> {
+    return (await this.#readBlob(id).catch(ignoreCode("backup/damaged"))) ?? this.#readAfterPrune(id);
+  }
+
+  /** A prune moves trees to other packs, and replaces the indexes. */
+  #readAfterPrune(id: string): Promise<string> {
+    this.#trees.delete(id);
+    this.#readIndexes.clear();
+    return this.#readBlob(id);
+  }
+
+  async #readBlob(id: string): Promise<string> {
     const { pack, offset, length, uncompressed_length: size } = await this.#locate(id);
     const range = { start: offset, end: offset + length - 1 };
     const sealed = await this.#repository.storage.read(this.#name("data", pack), range);

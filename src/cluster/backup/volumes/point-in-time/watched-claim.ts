@@ -12,6 +12,8 @@ export class WatchedClaim {
   readonly name: string;
   /** Why its snapshot is not of one moment. */
   reason: string | undefined;
+  /** No watcher has started for it. */
+  lacksWatcher = false;
   /** The longest pause of its pods. */
   pausedMs: number | undefined;
   /** The last answer to `compare`. */
@@ -44,6 +46,7 @@ export class WatchedClaim {
         failure = error.message;
       }
     }
+    this.lacksWatcher = true;
     this.giveUp(`castle could not watch it: ${failure}`);
     return undefined;
   }

@@ -50,10 +50,10 @@ export function flushFiles(files: readonly Change[]): void {
 
 /**
  * Makes restic read them again next time. It may have read one between two writes to the same mapped page, of which the
- * second changes no time. This `chown` changes only the ctime, but would clear a setuid or setgid bit.
+ * second changes no time. This `chown` changes only the ctime, but would take the privileges of a program.
  */
 export function touchFiles(files: readonly Change[]): void {
-  for (const file of files.filter(({ stats }) => (stats.mode & 0o6000) === 0))
+  for (const file of files.filter(({ stats }) => (stats.mode & 0o6111) === 0))
     tryCall(() => withFile(file, (opened) => fchownSync(opened, -1, -1)));
 }
 
