@@ -90,7 +90,7 @@ describe("a snapshot of one moment", { timeout: 300_000 }, () => {
           env: { RESTIC_REPOSITORY: join(node.root, "place/fort.volumes"), RESTIC_PASSWORD: "key" },
           stdio: "ignore",
         });
-        await expect.poll(() => listIds(node.repository, "locks")).toHaveLength(1);
+        await vi.waitUntil(async () => (await listIds(node.repository, "locks")).length > 0, 30_000);
         prune.kill("SIGSTOP");
       }
       return write(name, content);

@@ -53,6 +53,10 @@ export async function findNode(store: TreeStore, tree: string, path: string): Pr
   return node;
 }
 
+function select(folders: readonly Tree[], name: string): Sources {
+  return folders.map((folder) => parseNode(folder.get(name)));
+}
+
 function splitPath(path: string): readonly string[] {
   return path.split("/").filter(Boolean);
 }
@@ -75,8 +79,6 @@ export async function mergeTrees(store: TreeStore, request: MergeRequest): Promi
     usesAttributes ||= [...tree.values()].some(hasAttributes);
     return tree;
   };
-  const select = (folders: readonly Tree[], name: string) =>
-    folders.map((folder) => parseNode(folder.get(name)));
 
   const count = async (node: TreeNode | undefined, sign: 1 | -1): Promise<void> => {
     if (node?.type === "file")
