@@ -177,6 +177,7 @@ describe("a snapshot of one moment", { timeout: 300_000 }, () => {
       return { read: () => read().finally(() => (reads += 1)) };
     });
     expect([reads, held[0]?.files, held[0]?.consistency?.pointInTime]).toEqual([2, 601, true]);
+    expect(await describeTree(await node.restore(held))).toBe(await describeTree(node.claims));
     expect(await listIds(node.repository, "snapshots")).toHaveLength(1);
   });
 
@@ -261,7 +262,7 @@ describe("a snapshot of one moment", { timeout: 300_000 }, () => {
 
   it("has each write to a mapped page, although only the first after a flush changes the file's time", async () => {
     const node = await openMomentNode(restic);
-    await shell(node.claims, "mkdir data; printf 0 >data/map");
+    await shell(node.claims, "mkdir data; printf 0 >data/map; chmod 6777 data/map");
     const program =
       "import mmap, sys\nfile = open('data/map', 'r+b'); map = mmap.mmap(file.fileno(), 0)\nfor line in sys.stdin: map[0] = ord(line[0]); print(flush=True)";
     const writer = spawn("python3", ["-c", program], { cwd: node.claims });
@@ -290,5 +291,6 @@ describe("a snapshot of one moment", { timeout: 300_000 }, () => {
           .then((held) => write(5).then(() => held)),
     }));
     expect([await readBack(failed), await readBack(await node.backUp())]).toEqual(["4", "5"]);
+    expect((await stat(join(node.claims, "data/map"))).mode & 0o7777).toBe(0o6777);
   });
 });

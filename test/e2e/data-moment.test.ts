@@ -77,6 +77,8 @@ describe.skipIf(!canRunLab)("backups of applications that write constantly", { t
   /** The writers that the host has seen frozen during those backups. */
   const frozen = new Set<string>();
   const longestGapsMs: Record<string, number> = {};
+  /** The longest gap of a writer that is never paused. */
+  let noiseMs = 0;
 
   const listContainers = () =>
     castle.kubectl(
@@ -102,7 +104,7 @@ describe.skipIf(!canRunLab)("backups of applications that write constantly", { t
     await deployWriters(castle, WRITERS);
     containers = await listContainers();
     if (!isVm) pods = await listPodCgroups(castle, "default", "writer");
-    await resetGaps(castle, BUSY);
+    await resetGaps(castle, WRITERS);
     const stopWatching = watchFreezers(pods, ({ name }) => frozen.add(name.replace(/-.*/, "")));
     try {
       while (backups.length < BACKUPS) backups.push(await takeBackup(castle, BUSY));
@@ -110,7 +112,12 @@ describe.skipIf(!canRunLab)("backups of applications that write constantly", { t
       stopWatching();
     }
     for (const writer of BUSY) longestGapsMs[writer.name] = (await readStatus(castle, writer)).longestGapMs;
-    console.log(`Longest gaps in ms: ${JSON.stringify(longestGapsMs)}`);
+    noiseMs = (await readStatus(castle, IDLE)).longestGapMs;
+    console.log(`Longest gaps in ms: ${JSON.stringify(longestGapsMs)}; without a pause: ${noiseMs}`);
+    const pauses = backups.flatMap(({ held }) =>
+      held.flatMap(({ consistency }) => consistency?.pausedMs ?? []),
+    );
+    console.log(`Recorded pauses in ms: ${pauses.join(" ")}`);
   }, TIMEOUT_MS);
   afterAll(() => castle.remove());
 
@@ -128,7 +135,7 @@ describe.skipIf(!canRunLab)("backups of applications that write constantly", { t
 
   it("restart no container, and keep each pause within the limit", async () => {
     expect(await listContainers()).toBe(containers);
-    expect(Math.max(...Object.values(longestGapsMs))).toBeLessThan(PAUSE_LIMIT_MS + SLACK_MS);
+    expect(Math.max(...Object.values(longestGapsMs))).toBeLessThan(PAUSE_LIMIT_MS + SLACK_MS + noiseMs);
   });
 
   it("are recorded as being of one moment", () => {

@@ -8,7 +8,7 @@ import { getAt } from "../../spec/config-tree.ts";
 import { parseJson } from "../../support/json.ts";
 import { quoteForShell } from "../../support/quote.ts";
 import type { Secret } from "../../support/secret.ts";
-import type { VolumeRepository } from "../../cluster/backup/volumes/repository.ts";
+import { removeSnapshot, type VolumeRepository } from "../../cluster/backup/volumes/repository.ts";
 import { findUnusedSnapshots, removeLeftovers } from "../../cluster/backup/volumes/repository-upkeep.ts";
 import { readWriters, retryLocked, type Writer } from "../../cluster/backup/volumes/restic-locks.ts";
 import { type LocalRestic, runLocalRestic } from "../../cluster/backup/verify-volumes.ts";
@@ -29,13 +29,13 @@ interface FreeRun extends LocalRestic, Writer {
  */
 export async function freeRepository(run: FreeRun, expired: readonly string[]): Promise<number> {
   const { repository, report, now } = run;
-  const { storage, castle } = repository;
+  const { storage } = repository;
   const step = { id: "prune-volumes", title: "Unused volume data deleted" };
   const result = await runStep(report, step, async () => {
     const list = () => runLocalRestic(run, undefined, ["snapshots", "--no-lock"]);
     const unused = await findUnusedSnapshots({ ...run, list, expired, holdsBackupLock: false, now: now() });
-    // `restic forget` does the same, but first needs room for its lock.
-    for (const id of unused) await storage.remove(`${castle}.volumes/snapshots/${id}`);
+    // `restic forget` would first need room for its lock.
+    for (const id of unused) await removeSnapshot(repository, id);
     if (!("s3" in storage.location)) {
       const { isRunning, isOtherRunning } = await readWriters(run);
       if (!isRunning && !isOtherRunning) await removeLeftovers(repository);

@@ -33,6 +33,8 @@ async function createCgroup(name: string): Promise<string> {
 interface PodOptions {
   readonly annotations?: Record<string, string>;
   readonly container?: object;
+  /** Another node has no claims, but the same cgroups. */
+  readonly node?: string;
 }
 
 /** The node w1 on this machine: the real watcher, restic, and cgroup freezer. Its pods are processes. Needs root. */
@@ -119,10 +121,11 @@ export async function openMomentNode(restic: string) {
       await writeFile(join(locateGroup(name), "cgroup.procs"), String(child.pid));
       await once(child.stdout, "data");
       if (used === undefined) return;
+      await mkdir(join(root, options.node ?? "w1"), { recursive: true });
       objects.push({
         metadata: { namespace: "shop", name, uid: name, annotations: options.annotations },
         spec: {
-          nodeName: "w1",
+          nodeName: options.node ?? "w1",
           containers: [{ volumeMounts: used.map((claim) => ({ name: claim })), ...options.container }],
           volumes: used.map((claimName) => ({ name: claimName, persistentVolumeClaim: { claimName } })),
         },

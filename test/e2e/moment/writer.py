@@ -17,8 +17,9 @@ import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 MIB = 1024**2
-WRITE_INTERVAL_S = 0.03
-TICK_INTERVAL_S = 0.005
+SLOWDOWN = int(os.environ.get("SLOWDOWN", "1"))
+WRITE_INTERVAL_S = 0.03 * SLOWDOWN
+TICK_INTERVAL_S = 0.005 * SLOWDOWN
 ROWS_PER_WRITE = 8
 
 

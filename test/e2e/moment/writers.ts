@@ -83,6 +83,8 @@ function buildObjects({ name, kind, size, annotations }: Writer, node: string): 
     name,
     image: WRITERS_IMAGE,
     args: ["/app/writer.py", "run", kind, String(size)],
+    // At their usual pace, the writers would use up an emulated processor.
+    env: [{ name: "SLOWDOWN", value: isVm ? "10" : "1" }],
     livenessProbe: { tcpSocket: { port: PORT } },
     readinessProbe: { httpGet: { port: PORT, path: "/ready" } },
     // An emulated processor needs longer to start Python than the liveness probe allows.

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { Pods } from "../../../clients/kubernetes/model/pod.ts";
-import { findSplitClaims, groupClaims } from "./claim-groups.ts";
-import { relateClaims } from "./point-in-time/read-moment.ts";
+import { groupClaims } from "./claim-groups.ts";
+import { findUnsharedMoments } from "./point-in-time/shared-moments.ts";
 import { describeWriter } from "./point-in-time/writers.ts";
 
 const buildPod = (claims: string, annotations = {}, readOnly = "") =>
@@ -45,19 +45,23 @@ it("stops no more claims than the annotation or a killed backup asks for", () =>
   ]);
 });
 
-it("names the claims of a pod that has started too late to have them read together", () => {
-  const groups = groupClaims(name("abcd"), [buildPod("ab")], []);
-  const writers = ["ab", "cd"].flatMap((claims) => describeWriter(buildPod(claims), []) ?? []);
-  expect([...findSplitClaims(groups, writers).keys()]).toEqual(name("cd"));
-});
+const STOP = { "castle.dev/backup-stop": "true" };
 
-it("does not call a claim one moment if another that its pod writes to is not, or is missing", () => {
-  const [group] = groupClaims(
-    name("abcdef"),
-    [buildPod("ab"), buildPod("bc", {}, "b"), buildPod("cd"), buildPod("def", {}, "d")],
-    [],
-  );
-  const held = name("abcde").map((claim) => ({
+it.each([
+  { when: "they are read together", pods: [buildPod("ab"), buildPod("bc")], others: {} },
+  { when: "one is not backed up", pods: [buildPod("ax")], others: {} },
+  { when: "the pod starts late", pods: [buildPod("ab")], late: "cd", others: { c: "d", d: "c" } },
+  {
+    when: "another pod stops one of them",
+    pods: [buildPod("ab", STOP), buildPod("bc")],
+    others: { b: "c", c: "b" },
+  },
+  { when: "one is not of one moment", pods: [buildPod("ab"), buildPod("cd")], torn: "b", others: { a: "b" } },
+  { when: "that one is only read", pods: [buildPod("ab", {}, "b")], torn: "b", others: {} },
+  { when: "one is missing", pods: [buildPod("ab")], missing: "b", others: { a: "b" } },
+])("names a pod's claims that do not share the moment if $when", ({ pods, late, torn, missing, others }) => {
+  const groups = groupClaims(name("abcd"), pods, []).map(({ claims }) => claims);
+  const held = name("abcd".replace(missing ?? "", "")).map((claim) => ({
     claim,
     node: "",
     disk: "",
@@ -65,13 +69,12 @@ it("does not call a claim one moment if another that its pod writes to is not, o
     bytes: 0,
     files: 0,
     hook: false,
-    consistency: { pointInTime: claim !== "n/b" },
+    consistency: { pointInTime: claim !== `n/${torn}` },
   }));
-  expect(relateClaims(held, group?.written ?? []).map(({ consistency }) => consistency)).toEqual([
-    { pointInTime: false, reason: expect.stringContaining("those of n/b") },
-    { pointInTime: false },
-    { pointInTime: true },
-    { pointInTime: true },
-    { pointInTime: false, reason: expect.stringContaining("those of n/f") },
+  const writers = [...pods, buildPod(late ?? "")].flatMap((pod) => describeWriter(pod, []) ?? []);
+  const named = [...findUnsharedMoments(groups, held, writers)].map(([claim, reason]) => [
+    claim.slice(2),
+    /also writes to n\/(.)/.exec(reason)?.[1],
   ]);
+  expect(Object.fromEntries(named)).toEqual(others);
 });

@@ -1,10 +1,6 @@
-import { listClaimNames, type Pod, Pods, UNFINISHED } from "../../../clients/kubernetes/model/pod.ts";
-import { list } from "../../../clients/kubernetes/model/read.ts";
-import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
+import { listClaimNames, type Pod } from "../../../clients/kubernetes/model/pod.ts";
 import { findHook } from "./backup-hooks.ts";
-import { describeWriter, type Writer } from "./point-in-time/writers.ts";
 import type { Hook } from "./run-hooks.ts";
-import type { SnapshotRun } from "./take-snapshot.ts";
 
 /** Claims whose snapshots are of the same moment. Each is NAMESPACE/CLAIM. */
 export interface ClaimGroup {
@@ -12,45 +8,6 @@ export interface ClaimGroup {
   readonly hooks: readonly Hook[];
   /** A pod asks for that, or a killed backup has left its pods stopped. */
   readonly isStopped: boolean;
-  /** For each pod, those of the claims that it may write to. */
-  readonly written: readonly (readonly string[])[];
-}
-
-export async function listClaimGroups(
-  run: SnapshotRun,
-  claims: readonly string[],
-): Promise<readonly ClaimGroup[]> {
-  if (claims.length === 0) return [];
-  const pods = await list(run.api, Pods, { fieldSelector: UNFINISHED, signal: run.signal });
-  return groupClaims(
-    claims,
-    pods,
-    run.leftovers.map(({ claim }) => formatClaim(claim)),
-  );
-}
-
-/**
- * A pod that has started since the groups were formed may have written to claims of several, at different moments.
- * @returns the reason for each of those claims
- */
-export function findSplitClaims(
-  groups: readonly ClaimGroup[],
-  writers: readonly Writer[],
-): ReadonlyMap<string, string> {
-  const plain = groups.filter(({ hooks, isStopped }) => hooks.length === 0 && !isStopped);
-  return new Map(
-    writers
-      .filter(
-        ({ claims }) =>
-          plain.filter((group) => group.claims.some((claim) => claims.includes(claim))).length > 1,
-      )
-      .flatMap(({ name, claims }) =>
-        claims.map((claim) => [
-          claim,
-          `pod ${name} started during the backup, and writes to other claims too`,
-        ]),
-      ),
-  );
 }
 
 /**
@@ -68,7 +25,6 @@ export function groupClaims(
   const used = pods.map(({ metadata, spec }) =>
     listClaimNames(spec).map((name) => `${metadata.namespace}/${name}`),
   );
-  const written = pods.flatMap((pod) => describeWriter(pod, []) ?? []).map((writer) => writer.claims);
   let groups = claims.map((claim) => [claim]);
   for (const link of [
     ...hooks.map((hook) => hook.claims),
@@ -83,9 +39,6 @@ export function groupClaims(
       claims: group,
       hooks: own,
       isStopped: own.some(({ stops }) => stops === true) || group.some((claim) => stopped.includes(claim)),
-      written: written
-        .map((one) => one.filter((claim) => group.includes(claim)))
-        .filter(({ length }) => length > 0),
     };
   });
 }

@@ -25,7 +25,7 @@ export async function addPassword(
 ): Promise<void> {
   if (!(await isInitialized(repository))) return;
   const files = await readKeyFiles(repository);
-  const key = [repository.key, ...known].find((one) => files.some(({ opens }) => opens(one)));
+  const key = [repository.key, ...known].find((one) => files.some(({ open }) => open(one)));
   if (key === undefined) throw wrongKeyError(repository);
   if (key !== repository.key) await changeKeys(local, { ...repository, key }, ["add"], repository.key);
 }
@@ -37,9 +37,9 @@ export async function removePasswords(
   keys: readonly Secret[],
 ): Promise<readonly string[]> {
   const unknown = [];
-  for (const { id, opens } of await readKeyFiles(repository)) {
-    if (opens(repository.key)) continue;
-    if (keys.some(opens)) await changeKeys(local, repository, ["remove", id]);
+  for (const { id, open } of await readKeyFiles(repository)) {
+    if (open(repository.key) !== undefined) continue;
+    if (keys.some(open)) await changeKeys(local, repository, ["remove", id]);
     else unknown.push(id.slice(0, 8));
   }
   return unknown;

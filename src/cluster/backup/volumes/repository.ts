@@ -62,7 +62,7 @@ export async function replaceVolumesKey(store: SecretStore, key: Secret): Promis
 /** The first key that opens the repository, or else the first of all. */
 export async function selectKey(place: BackupPlace, keys: readonly [Secret, ...Secret[]]): Promise<Secret> {
   const files = keys.length === 1 ? [] : await readKeyFiles(place);
-  return keys.find((key) => files.some(({ opens }) => opens(key))) ?? keys[0];
+  return keys.find((key) => files.some(({ open }) => open(key))) ?? keys[0];
 }
 
 /** Opens the repository with a key from the store, which is not changed. @throws CastleError backup/not-found */
@@ -83,8 +83,7 @@ export async function readKeyFiles(place: BackupPlace) {
   return Promise.all(
     (await listIds(place, "keys")).map(async (id) => {
       const file = await place.storage.read(`${place.castle}.volumes/keys/${id}`);
-      const open = (key: Secret) => openKeyFile(key, file);
-      return { id, open, opens: (key: Secret) => open(key) !== undefined };
+      return { id, open: (key: Secret) => openKeyFile(key, file) };
     }),
   );
 }
@@ -146,6 +145,11 @@ export async function listIds(
   return files.map(({ name }) => name).filter((name) => /^[0-9a-f]{64}$/.test(name));
 }
 
+/** As `restic forget`, but without a lock. The next prune deletes the data that only this snapshot had. */
+export function removeSnapshot({ storage, castle }: BackupPlace, id: string): Promise<void> {
+  return storage.remove(`${castle}.volumes/snapshots/${id}`);
+}
+
 /**
  * Checks, without restic or a cluster, that the key fits and the snapshots exist. Their data is not read.
  * @throws CastleError backup/not-found, backup/key, backup/damaged, backup/place
@@ -155,7 +159,7 @@ export async function assertRepositoryOpens(
   snapshots: readonly string[],
 ): Promise<void> {
   if (!(await isInitialized(repository))) throw missingRepositoryError(repository);
-  if (!(await readKeyFiles(repository)).some(({ opens }) => opens(repository.key)))
+  if (!(await readKeyFiles(repository)).some(({ open }) => open(repository.key)))
     throw wrongKeyError(repository);
   await assertSnapshotsExist(repository, snapshots);
 }

@@ -9,7 +9,12 @@ import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { getAt } from "../../../spec/config-tree.ts";
 import { parseJson } from "../../../support/json.ts";
 import { type MoverCommand, openInMover } from "../../volumes/mover.ts";
-import { describeRepository, resticEnvironment, type VolumeRepository } from "./repository.ts";
+import {
+  describeRepository,
+  removeSnapshot,
+  resticEnvironment,
+  type VolumeRepository,
+} from "./repository.ts";
 import { RESTIC_EXIT, resticError } from "./restic-errors.ts";
 import { serveFolder } from "./restic-folder.ts";
 
@@ -116,9 +121,7 @@ export async function runRestic(api: KubernetesApi, command: ResticCommand): Pro
     // restic saves a snapshot without the files that it could not read.
     const partial = getAt(output.messages.at(-1), "snapshot_id");
     if (typeof partial === "string" && /^[\da-f]{64}$/.test(partial))
-      await repository.storage
-        .remove(`${repository.castle}.volumes/snapshots/${partial}`)
-        .catch(ignoreFailure);
+      await removeSnapshot(repository, partial).catch(ignoreFailure);
     throw output.toError(exitCode);
   } catch (error) {
     await stopServing?.();

@@ -1,9 +1,11 @@
+import { Pods, UNFINISHED } from "../../../clients/kubernetes/model/pod.ts";
+import { list } from "../../../clients/kubernetes/model/read.ts";
 import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { groupBy } from "../../../support/group-by.ts";
 import { mapLimit } from "../../../support/map-limit.ts";
 import type { HeldVolume } from "../files/contents.ts";
-import { findSplitClaims, listClaimGroups } from "./claim-groups.ts";
+import { groupClaims } from "./claim-groups.ts";
 import { takeBaseBackup } from "./claims/base-backup.ts";
 import { findRestoredSnapshot } from "./claims/checked-mark.ts";
 import { isDeleted } from "./claims/mounts.ts";
@@ -12,7 +14,8 @@ import type { TemporaryPods } from "./claims/temporary-pods.ts";
 import { findDiskFolders } from "./disk-folders.ts";
 import { openMomentRun } from "./point-in-time/live-volume.ts";
 import type { MomentResult } from "./point-in-time/read-moment.ts";
-import { listWriters } from "./point-in-time/writers.ts";
+import { findUnsharedMoments } from "./point-in-time/shared-moments.ts";
+import { describeWriter } from "./point-in-time/writers.ts";
 import { prepareRepository } from "./repository-upkeep.ts";
 import { parseHeldClaim } from "./restore-plan.ts";
 import { type GroupRun, snapshotGroup } from "./snapshot-group.ts";
@@ -53,7 +56,11 @@ export async function snapshotVolumes(
   const folders = new Map(volumes.map((volume) => [formatClaim(volume.claim), volume]));
   const earlier = plan.files.length + plan.databases.length === 0 ? [] : await readEarlier(base);
   const run = { ...openMomentRun(base, pods), earlier, folders };
-  const groups = await listClaimGroups(run, [...folders.keys(), ...plan.files.map(({ claim }) => claim)]);
+  const names = [...folders.keys(), ...plan.files.map(({ claim }) => claim)];
+  const listPods = () => list(run.api, Pods, { fieldSelector: UNFINISHED, signal: run.signal });
+  const users = names.length === 0 ? [] : await listPods();
+  const stopped = run.leftovers.map(({ claim }) => formatClaim(claim));
+  const groups = groupClaims(names, users, stopped);
   const tasks: readonly Task[] = [
     ...plan.databases.map((database) => ({
       claims: database.claims.map(({ claim }) => claim),
@@ -75,14 +82,18 @@ export async function snapshotVolumes(
   await Promise.all([...lanes].map(async ([node, own]) => node === undefined || mapLimit(own, 1, attempt)));
   await mapLimit(lanes.get(undefined) ?? [], PARALLEL_COPIES, attempt);
   if (errors.length > 0) throw errors[0];
-  // If the API is gone by now, the snapshots are still worth storing.
-  const writers =
-    groups.length > 1 ? await listWriters(run.api, [], run.signal).catch(ignoreFailure) : undefined;
-  const split = findSplitClaims(groups, writers ?? []);
-  for (const volume of [...result.folders.held, ...result.claims.held]) {
-    const reason = split.get(volume.claim);
-    if (reason !== undefined && volume.consistency?.pointInTime === true)
-      volume.consistency = { ...volume.consistency, pointInTime: false, reason };
+  // A pod may have started meanwhile. If the API is gone by now, the snapshots are still worth storing.
+  const later = names.length > 1 ? await listPods().catch(ignoreFailure) : undefined;
+  const writers = [...users, ...(later ?? [])].flatMap((pod) => describeWriter(pod, []) ?? []);
+  const held = [...result.folders.held, ...result.claims.held];
+  const reasons = findUnsharedMoments(
+    groups.map(({ claims }) => claims),
+    held,
+    writers,
+  );
+  for (const volume of held) {
+    const reason = reasons.get(volume.claim);
+    if (reason !== undefined) volume.consistency = { ...volume.consistency, pointInTime: false, reason };
   }
   return result;
 }

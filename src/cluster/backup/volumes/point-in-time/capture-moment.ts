@@ -2,7 +2,6 @@ import { setTimeout as delay } from "node:timers/promises";
 import { isFailure } from "../../../../support/errors/failure.ts";
 import { interruptible } from "../../../../support/interruptible.ts";
 import type { MomentRun } from "./live-volume.ts";
-import { listLocationServers } from "./location-servers.ts";
 import { whilePaused } from "./pause.ts";
 import type { WatchedClaim } from "./watched-claim.ts";
 import { listWriters, MAX_PAUSE_MS, type Writer } from "./writers.ts";
@@ -68,10 +67,10 @@ function planWithoutPause(candidates: readonly Candidate[]): Attempt {
 
 /** Pauses only the writers of claims that have changed, and none for a claim that cannot be copied in time. */
 async function planPause(
-  { api, repository, signal }: MomentRun,
+  { api, listServers, signal }: MomentRun,
   all: readonly Candidate[],
 ): Promise<Attempt> {
-  const writers = await listWriters(api, await listLocationServers(api, repository, signal), signal);
+  const writers = await listWriters(api, await listServers(), signal);
   const selectPausable = (candidates: readonly Candidate[]) =>
     writers.filter(
       ({ claims, exemption }) =>
@@ -98,50 +97,63 @@ async function capture(run: MomentRun, attempt: Attempt): Promise<number> {
   run.onProgress(
     paused.length === 0 ? `copying what has changed in ${names}` : `pausing the pods of ${names}`,
   );
-  let isOver = false;
-  const ask = (work: (candidate: Candidate) => Promise<Outcome>) =>
-    Promise.all(
-      candidates.map(async (candidate) => {
-        candidate.outcome = "slow";
-        const outcome = await work(candidate);
-        if (!isOver) candidate.outcome = outcome;
-      }),
-    );
-  const lookTwice = async (isComplete: boolean) => {
-    await ask(async (candidate) => {
-      const options = {
-        isWide: isWide(candidate, limitMs),
-        hasWriters: !isComplete || !isStill(attempt, candidate),
-        timeoutMs: TRIAL_FACTOR * MAX_PAUSE_MS,
-      };
-      candidate.copyMs = (await candidate.claim.request("capture", options))?.copyMs ?? 0;
-      return "waiting";
-    });
-    if (!isOver)
-      await ask(async ({ claim }) => ((await claim.request("confirm"))?.isSame ? "captured" : "written"));
-    return true;
+  // If the pods do not even freeze in time, no claim is to blame more than another.
+  const pending = new Set(candidates);
+  const work = (isComplete: boolean, ended?: AbortSignal) =>
+    lookTwice(attempt, { isComplete, pending, ended });
+  const { result: unchanged, pausedMs } =
+    paused.length === 0
+      ? { result: await work(false), pausedMs: 0 }
+      : await whilePaused(run.pods, { writers: paused, limitMs }, work);
+  const conclude = async (candidate: Candidate): Promise<Outcome> => {
+    if (unchanged === undefined) return pending.has(candidate) ? "slow" : "waiting";
+    if (!unchanged.includes(candidate)) return "written";
+    return (await candidate.claim.request("verify"))?.isSame === true ? "captured" : "missed";
   };
-  let pausedMs = 0;
-  if (paused.length === 0) await lookTwice(false);
-  else {
-    // If the pods do not even freeze in time, no claim is to blame more than another.
-    for (const candidate of candidates) candidate.outcome = "slow";
-    const pause = await whilePaused(run.pods, { writers: paused, limitMs }, lookTwice);
-    [isOver, pausedMs] = [true, pause.pausedMs];
-    for (const candidate of candidates) {
+  await Promise.all(
+    candidates.map(async (candidate) => {
       const { claim } = candidate;
       if (paused.some(({ claims }) => claims.includes(claim.name)))
         claim.pausedMs = Math.max(claim.pausedMs ?? 0, pausedMs);
-      if (pause.result === undefined && candidate.outcome !== "slow") candidate.outcome = "waiting";
-    }
-  }
-  await Promise.all(
-    candidates.map(async (candidate) => {
-      if (candidate.outcome === "captured" && (await candidate.claim.request("verify"))?.isSame !== true)
-        candidate.outcome = "missed";
+      candidate.outcome = await conclude(candidate);
     }),
   );
   return pausedMs;
+}
+
+interface Look {
+  /** Each pod to pause was found on its node. */
+  readonly isComplete: boolean;
+  /** Kept up to date with the candidates whose watchers have yet to answer. */
+  readonly pending: Set<Candidate>;
+  /** The limit has ended the pause. */
+  readonly ended: AbortSignal | undefined;
+}
+
+/** Sets the changes aside, and looks again once all claims have done so. @returns those that are still the same */
+async function lookTwice(
+  attempt: Attempt,
+  { isComplete, pending, ended }: Look,
+): Promise<readonly Candidate[]> {
+  const { candidates, limitMs } = attempt;
+  const askAll = <T>(ask: (candidate: Candidate) => Promise<T>) =>
+    Promise.all(
+      candidates.map((candidate) => {
+        pending.add(candidate);
+        return ask(candidate).finally(() => pending.delete(candidate));
+      }),
+    );
+  await askAll(async (candidate) => {
+    const options = {
+      isWide: isWide(candidate, limitMs),
+      hasWriters: !isComplete || !isStill(attempt, candidate),
+      timeoutMs: TRIAL_FACTOR * MAX_PAUSE_MS,
+    };
+    candidate.copyMs = (await candidate.claim.request("capture", options))?.copyMs ?? 0;
+  });
+  if (ended?.aborted === true) return [];
+  const verdicts = await askAll(({ claim }) => claim.request("confirm"));
+  return candidates.filter((_, index) => verdicts[index]?.isSame === true);
 }
 
 /**

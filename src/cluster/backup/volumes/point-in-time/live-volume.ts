@@ -4,6 +4,7 @@ import type { Bind } from "../../../volumes/mover.ts";
 import type { HeldVolume } from "../../files/contents.ts";
 import type { TemporaryPods } from "../claims/temporary-pods.ts";
 import type { SnapshotRun } from "../take-snapshot.ts";
+import { listLocationServers, type Server } from "./location-servers.ts";
 import { TreeStore } from "./tree-store.ts";
 
 /** A volume that its application may be writing to. */
@@ -24,16 +25,19 @@ export interface LiveVolume extends VolumeLocation {
 export interface MomentRun extends SnapshotRun {
   readonly pods: TemporaryPods;
   readonly openTrees: () => Promise<TreeStore>;
+  readonly listServers: () => Promise<readonly Server[]>;
   /** Captures one group at a time, so that none lengthens the pause of another, or takes its room. */
   readonly inTurn: <T>(work: () => Promise<T>) => Promise<T>;
 }
 
 export function openMomentRun(run: SnapshotRun, pods: TemporaryPods): MomentRun {
   let trees: Promise<TreeStore> | undefined;
+  let servers: readonly Server[] | undefined;
   return {
     ...run,
     pods,
     openTrees: () => (trees ??= TreeStore.open(run.repository)),
+    listServers: async () => (servers ??= await listLocationServers(run.api, run.repository, run.signal)),
     inTurn: createLimiter(1),
   };
 }

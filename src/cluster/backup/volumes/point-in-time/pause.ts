@@ -58,16 +58,17 @@ interface PauseRequest {
 
 /**
  * Does the work while the pods are frozen. Their nodes thaw them at the limit, whatever happens to castle.
- * @param work learns whether each pod was found on its node. After the limit, nothing waits for it
+ * @param work learns whether each pod was found on its node, and when the pause has ended. Nothing waits for it then
  * @throws CastleError volume/…
  */
 export async function whilePaused<T>(
   pods: TemporaryPods,
   { writers, limitMs }: PauseRequest,
-  work: (isComplete: boolean) => Promise<T>,
+  work: (isComplete: boolean, ended: AbortSignal) => Promise<T>,
 ): Promise<Pause<T>> {
   const { api, signal } = pods;
   const freezers: Dialog[] = [];
+  const ending = new AbortController();
   try {
     let found = 0;
     for (const [node, own] of groupBy(writers, ({ node }) => node)) {
@@ -83,12 +84,16 @@ export async function whilePaused<T>(
     let result: T | undefined;
     if ((await Promise.all(freezers.map((freezer) => freezer.read()))).every((line) => line === "frozen")) {
       const outcomes = freezers.map((freezer) => freezer.read());
-      result = await Promise.race([work(found === writers.length), ...outcomes.map(toUndefined)]);
+      result = await Promise.race([
+        work(found === writers.length, ending.signal),
+        ...outcomes.map(toUndefined),
+      ]);
       tellAll("thaw");
       if ((await Promise.all(outcomes)).some((line) => line !== "thawed")) result = undefined;
     }
     return { result, pausedMs: Math.ceil(Math.min(limitMs, performance.now() - start)) };
   } finally {
+    ending.abort();
     for (const freezer of freezers) freezer.close();
   }
 }

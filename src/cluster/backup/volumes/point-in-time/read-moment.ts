@@ -111,26 +111,6 @@ async function assess(
   return { pointInTime: false, pausedMs, reason, databases: await findDatabases(volume) };
 }
 
-/**
- * A database can span the claims that one pod writes to. So a claim is not of one moment if another of those is not.
- * @param written the claims of each pod
- */
-export function relateClaims(
-  held: readonly HeldVolume[],
-  written: readonly (readonly string[])[],
-): readonly HeldVolume[] {
-  const isOfMoment = (name: string) =>
-    held.some(({ claim, consistency }) => claim === name && consistency?.pointInTime !== false);
-  return held.map((volume) => {
-    const other = written
-      .flatMap((claims) => (claims.includes(volume.claim) ? claims : []))
-      .find((name) => !isOfMoment(name));
-    if (other === undefined || !isOfMoment(volume.claim)) return volume;
-    const reason = `its own files are of one moment, but those of ${other}, which its pod also writes to, are not`;
-    return { ...volume, consistency: { ...volume.consistency, pointInTime: false, reason } };
-  });
-}
-
 export function warnOfDatabases({ report }: MomentRun, held: readonly HeldVolume[]): void {
   for (const finding of held.flatMap((volume) => describeInconsistentDatabase(volume) ?? []))
     report({ type: "warning", ...finding });

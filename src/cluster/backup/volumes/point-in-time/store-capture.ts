@@ -1,6 +1,7 @@
 import { ignoreFailure } from "../../../../support/errors/failure.ts";
 import type { HeldVolume } from "../../files/contents.ts";
 import { HOST } from "../claims/temporary-pods.ts";
+import { removeSnapshot } from "../repository.ts";
 import { runLocking } from "../repository-upkeep.ts";
 import { takeSnapshot } from "../take-snapshot.ts";
 import type { LiveVolume, MomentRun } from "./live-volume.ts";
@@ -70,8 +71,7 @@ export async function storeCapture(
   }
 }
 
-/** The next prune deletes the data that only they had. One that is left goes with its backup, whose tag it has. */
+/** One that is left goes with its backup, whose tag it has. */
 export async function discardSnapshots({ repository }: MomentRun, ids: readonly string[]): Promise<void> {
-  for (const id of ids)
-    await repository.storage.remove(`${repository.castle}.volumes/snapshots/${id}`).catch(ignoreFailure);
+  for (const id of ids) await removeSnapshot(repository, id).catch(ignoreFailure);
 }

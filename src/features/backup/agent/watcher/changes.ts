@@ -42,7 +42,7 @@ const NO_FOLDER: ListedFolder = { signature: "", entries: new Map() };
 const GONE = "gone";
 
 /** Never follows a link, or waits for the other end of a pipe. */
-export const READ_FLAGS = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
+const READ_FLAGS = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
 
 export function toBytes(path: string): Buffer {
   return Buffer.from(path, "latin1");
@@ -59,19 +59,24 @@ export function unlessGone<T>(work: () => T): T | undefined {
   }
 }
 
+/** Undefined if the entry is gone. */
+export function withOpen<T>(path: string, work: (file: number) => T): T | undefined {
+  const file = unlessGone(() => openSync(toBytes(path), READ_FLAGS));
+  if (file === undefined) return undefined;
+  try {
+    return work(file);
+  } finally {
+    closeSync(file);
+  }
+}
+
 /** Undefined also for a socket, which no backup has. */
 function readStats(path: string, asksServer: boolean): Stats | undefined {
   const stats = unlessGone(() => lstatSync(toBytes(path)));
   if (stats?.isSocket() === true) return undefined;
   if (!asksServer || (stats?.isFile() !== true && stats?.isDirectory() !== true)) return stats;
   // An NFS client answers from its cache for up to a minute, but asks the server when a file is opened.
-  const file = unlessGone(() => openSync(toBytes(path), READ_FLAGS));
-  if (file === undefined) return undefined;
-  try {
-    return fstatSync(file);
-  } finally {
-    closeSync(file);
-  }
+  return withOpen(path, (file) => fstatSync(file));
 }
 
 function readNames({ root, excluded }: Volume, path: string): readonly string[] {

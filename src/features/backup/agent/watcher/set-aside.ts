@@ -1,9 +1,9 @@
 /* Keeps the content of files while their application goes on writing them. */
+import { spawnSync } from "node:child_process";
 import {
   closeSync,
   constants,
   copyFileSync,
-  fchownSync,
   fdatasyncSync,
   fstatSync,
   ftruncateSync,
@@ -16,9 +16,8 @@ import {
   writeFileSync,
 } from "node:fs";
 import { formatBytes } from "../../../../support/format.ts";
-import { tryCall } from "../../../../support/try-call.ts";
 import { MIB } from "../../../../support/units.ts";
-import { type Change, READ_FLAGS, toBytes, unlessGone } from "./changes.ts";
+import { type Change, toBytes, withOpen } from "./changes.ts";
 
 /** Each clone needs a restic of its own, and a smaller file is copied in a moment. */
 const MIN_CLONE_BYTES = 64 * MIB;
@@ -33,14 +32,8 @@ const BUFFER = Buffer.allocUnsafe(MIB);
 /** This process, as others on the node find it. */
 const SELF = `/proc/${readlinkSync("/proc/self")}`;
 
-function withFile<T>({ path }: Change, work: (file: number) => T): T | undefined {
-  const file = unlessGone(() => openSync(toBytes(path), READ_FLAGS));
-  if (file === undefined) return undefined;
-  try {
-    return fstatSync(file).isFile() ? work(file) : undefined;
-  } finally {
-    closeSync(file);
-  }
+function withFile({ path }: Change, work: (file: number) => void): void {
+  withOpen(path, (file) => fstatSync(file).isFile() && work(file));
 }
 
 /** Afterward, the next write to a mapped page of these files changes their time again. */
@@ -50,11 +43,11 @@ export function flushFiles(files: readonly Change[]): void {
 
 /**
  * Makes restic read them again next time. It may have read one between two writes to the same mapped page, of which the
- * second changes no time. This `chown` changes only the ctime, but would take the privileges of a program.
+ * second changes no time. Setting the access time changes the ctime, and nothing that a backup stores.
  */
 export function touchFiles(files: readonly Change[]): void {
-  for (const file of files.filter(({ stats }) => (stats.mode & 0o6111) === 0))
-    tryCall(() => withFile(file, (opened) => fchownSync(opened, -1, -1)));
+  const input = toBytes(files.map(({ path }) => `${path}\0`).join(""));
+  spawnSync("xargs", ["-0r", "touch", "-ach"], { input, stdio: ["pipe", "ignore", "ignore"] });
 }
 
 function measureFree(path: string): { readonly free: number; readonly size: number } {
