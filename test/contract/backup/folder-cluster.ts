@@ -15,6 +15,7 @@ import { run } from "../../../src/support/run.ts";
 import { Secret } from "../../../src/support/secret.ts";
 import * as clusterIdentity from "../../../src/clients/talos/cluster-identity.ts";
 import * as mover from "../../../src/cluster/volumes/mover.ts";
+import { TemporaryPods } from "../../../src/cluster/backup/volumes/claims/temporary-pods.ts";
 import { withResticAccess } from "../../../src/cluster/backup/volumes/local-restic.ts";
 import { listIds, type VolumeRepository } from "../../../src/cluster/backup/volumes/repository.ts";
 import { type WrittenBackup, writeBackup } from "../../../src/cluster/backup/volumes/write-backup.ts";
@@ -63,6 +64,7 @@ export async function setUp() {
     async (...call) => (await podExec.collectOutput(await openLocalMover(...call))).stdout,
   );
   vi.spyOn(mover, "listMovers").mockResolvedValue([{ node: "w1", pod: "mover-now", ready: true }]);
+  vi.spyOn(TemporaryPods.prototype, "provideWatcher").mockResolvedValue("watcher");
   return () => rm(root, { recursive: true });
 }
 
