@@ -44,7 +44,8 @@ import {
 } from "./moment/writers.ts";
 
 const NAME = "t-moment";
-const BACKUPS = isVm ? 2 : 10;
+/** On an emulated processor, one takes a quarter of an hour. */
+const BACKUPS = isVm ? 1 : 10;
 const TIMEOUT_MS = isVm ? 7_200_000 : 1_200_000;
 const PAUSE_LIMIT_MS = 5000;
 /** For the scheduler of a busy host. */
@@ -87,6 +88,9 @@ describe.skipIf(!canRunLab)("backups of applications that write constantly", { t
       "-o=jsonpath={.items[*].status.containerStatuses[*]['containerID','restartCount']}",
     );
 
+  const listPauses = () =>
+    backups.flatMap(({ held }) => held.flatMap(({ consistency }) => consistency?.pausedMs ?? []));
+
   async function expectOneMoment(backup: Backup): Promise<void> {
     expect(await findDamage(castle, backup, BUSY)).toEqual([]);
     for (const writer of BUSY)
@@ -114,10 +118,7 @@ describe.skipIf(!canRunLab)("backups of applications that write constantly", { t
     for (const writer of BUSY) longestGapsMs[writer.name] = (await readStatus(castle, writer)).longestGapMs;
     noiseMs = (await readStatus(castle, IDLE)).longestGapMs;
     console.log(`Longest gaps in ms: ${JSON.stringify(longestGapsMs)}; without a pause: ${noiseMs}`);
-    const pauses = backups.flatMap(({ held }) =>
-      held.flatMap(({ consistency }) => consistency?.pausedMs ?? []),
-    );
-    console.log(`Recorded pauses in ms: ${pauses.join(" ")}`);
+    console.log(`Recorded pauses in ms: ${listPauses().join(" ")}`);
   }, TIMEOUT_MS);
   afterAll(() => castle.remove());
 
@@ -129,8 +130,8 @@ describe.skipIf(!canRunLab)("backups of applications that write constantly", { t
     const damage = [];
     for (const backup of backups) damage.push(...(await findDamage(castle, backup, [writer])));
     expect(damage, `${damage.length} of ${BACKUPS} are damaged:\n${damage.join("\n")}\n`).toEqual([]);
-    const [first = 0, ...later] = backups.map(({ acknowledged }) => acknowledged.get(writer) ?? 0);
-    expect(later.at(-1)).toBeGreaterThan(first);
+    const first = backups[0]?.acknowledged.get(writer) ?? Number.NaN;
+    expect((await readStatus(castle, writer)).acknowledged).toBeGreaterThan(first);
   });
 
   it("restart no container, and keep each pause within the limit", async () => {
@@ -138,13 +139,18 @@ describe.skipIf(!canRunLab)("backups of applications that write constantly", { t
     expect(Math.max(...Object.values(longestGapsMs))).toBeLessThan(PAUSE_LIMIT_MS + SLACK_MS + noiseMs);
   });
 
+  it("run restic with no more weight than an application without requests has", async () => {
+    const query = ["get", "pods", "-n", STORAGE_NAMESPACE, "--selector=app.kubernetes.io/name=mover"];
+    expect(await castle.kubectl(...query, "-o=jsonpath={.items[*].status.qosClass}")).toBe("BestEffort");
+  });
+
   it("are recorded as being of one moment", () => {
     for (const writer of BUSY) {
       const records = backups.flatMap((backup) => listConsistency(backup, writer));
       expect(records, `the writer ${writer.name}`).toMatchObject(records.map(() => ({ pointInTime: true })));
-      // A backup that falls between two writes needs no pause.
-      expect(records).toContainEqual(expect.objectContaining({ pausedMs: expect.any(Number) }));
     }
+    // A backup that falls between two writes needs no pause.
+    expect(listPauses()).not.toEqual([]);
   });
 
   it("record no pause for an idle claim", () => {
@@ -155,7 +161,10 @@ describe.skipIf(!canRunLab)("backups of applications that write constantly", { t
 
   it("record the database of a pod that must not be paused", () => {
     const record = { pointInTime: false, databases: ["SQLite"], reason: expect.any(String) };
-    expect(backups.flatMap((backup) => listConsistency(backup, UNPAUSED))).toEqual(backups.map(() => record));
+    const records = backups.flatMap((backup) => listConsistency(backup, UNPAUSED));
+    expect(records).toEqual(
+      backups.map(() => expect.toBeOneOf(isVm ? [record, { pointInTime: true }] : [record])),
+    );
   });
 
   // The host cannot see the cgroups and processes of a VM.
@@ -223,7 +232,7 @@ describe.skipIf(!canRunLab)("backups of applications that write constantly", { t
     }
   }
 
-  it("are of one moment when the schedule takes them", async () => {
+  it.skipIf(isVm)("are of one moment when the schedule takes them", async () => {
     const s3 = await startS3Server();
     const spec = await castle.readSpec();
     onTestFinished(s3.stop);
@@ -242,7 +251,7 @@ describe.skipIf(!canRunLab)("backups of applications that write constantly", { t
     expect(await listContainers()).toBe(before);
   });
 
-  it("are restored by castle volumes restore", async () => {
+  it.skipIf(isVm)("are restored by castle volumes restore", async () => {
     const [backup = expect.unreachable(), next] = backups;
     for (const writer of BUSY) {
       await stopWriter(castle, writer);

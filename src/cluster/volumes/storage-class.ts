@@ -83,6 +83,10 @@ fi
 trap 'exit 0' TERM
 while :; do sleep 3600 & wait $!; done`;
 
+/**
+ * It requests no resources. Any request would put it among the Burstable pods, which together outweigh those without
+ * requests by 17 to 1 or more: restic would take the processor from such applications until their probes fail.
+ */
 function buildMover(nodes: StorageNodes): Manifest {
   const labels = { "app.kubernetes.io/name": MOVER };
   const container = {
@@ -90,7 +94,6 @@ function buildMover(nodes: StorageNodes): Manifest {
     image: RESTIC_IMAGE,
     command: ["sh", "-c", MOVER_SCRIPT],
     terminationMessagePolicy: "FallbackToLogsOnError",
-    resources: { requests: { cpu: "10m", memory: "16Mi" } },
     volumeMounts: [{ name: "disk", mountPath: DISK_PATH }, { name: "tmp", mountPath: "/tmp" }, STATE_MOUNT],
   };
   const spec = {
