@@ -44,7 +44,7 @@ import {
 } from "./moment/writers.ts";
 
 const NAME = "t-moment";
-/** On an emulated processor, one takes a quarter of an hour. */
+/** On an emulated processor, one takes 25 minutes. */
 const BACKUPS = isVm ? 1 : 10;
 const TIMEOUT_MS = isVm ? 7_200_000 : 1_200_000;
 const PAUSE_LIMIT_MS = 5000;
