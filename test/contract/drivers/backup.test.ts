@@ -88,7 +88,7 @@ describe.skipIf(!canRunLab)("a backup of other drivers' claims", { timeout: 180_
     );
   });
 
-  it("on a data disk, leaves out VolSync's cache, and warns of a SQLite database", async () => {
+  it("on a data disk, leaves out VolSync's cache", async () => {
     const cluster = await DriverCluster.open(server);
     const spec = { storageClassName: "castle" };
     await cluster.addClaim("wiki", spec);
@@ -102,12 +102,10 @@ describe.skipIf(!canRunLab)("a backup of other drivers' claims", { timeout: 180_
       missing: [],
       foreign: [{ claim: "family/volsync-src-wiki-cache", excluded: true }],
     });
-    expect(cluster.warnings).toEqual([
-      expect.stringContaining('family/wiki has a SQLite database ("wiki.db")'),
-    ]);
+    expect(cluster.warnings).toEqual([]);
   });
 
-  it("warns of the SQLite databases that a pod without an annotation uses", async () => {
+  it("has open but idle SQLite databases as of one moment, without a pause or a warning", async () => {
     const cluster = await DriverCluster.open(server);
     const claims = ["journal", "wal", "hostile", "lookalike", "hooked", "unused"];
     for (const name of claims) await cluster.addClaim(name);
@@ -120,16 +118,8 @@ describe.skipIf(!canRunLab)("a backup of other drivers' claims", { timeout: 180_
     await cluster.runPod("app", claims.slice(0, 4));
     await cluster.runPod("careful", ["hooked"], HOOK);
     runHooksLocally();
-    expect((await cluster.backUp()).held).toHaveLength(claims.length);
-    expect(cluster.warnings.toSorted().map((line) => line.split(" | ")[0])).toEqual(
-      [
-        ["hostile", String.raw`-$(touch x) '\n\u001b[2J## [error]`],
-        ["journal", "a/b/c/d/e/f/library"],
-        ["wal", "data/db.sqlite3"],
-      ].map(
-        ([claim, file]) =>
-          `family/${claim} has a SQLite database ("${file}") and is copied while pod family/app uses it, so the copy may be corrupt. Add the annotation castle.dev/backup-stop: "true" to the pod's template`,
-      ),
-    );
+    const { held } = await cluster.backUp();
+    expect(held.map(({ consistency }) => consistency)).toEqual(claims.map(() => ({ pointInTime: true })));
+    expect(cluster.warnings).toEqual([]);
   });
 });
