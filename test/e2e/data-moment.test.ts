@@ -78,8 +78,6 @@ describe.skipIf(!canRunLab)("backups of applications that write constantly", { t
   /** The writers that the host has seen frozen during those backups. */
   const frozen = new Set<string>();
   const longestGapsMs: Record<string, number> = {};
-  /** The longest gap of a writer that is never paused. */
-  let noiseMs = 0;
 
   const listContainers = () =>
     castle.kubectl(
@@ -116,7 +114,7 @@ describe.skipIf(!canRunLab)("backups of applications that write constantly", { t
       stopWatching();
     }
     for (const writer of BUSY) longestGapsMs[writer.name] = (await readStatus(castle, writer)).longestGapMs;
-    noiseMs = (await readStatus(castle, IDLE)).longestGapMs;
+    const noiseMs = (await readStatus(castle, IDLE)).longestGapMs;
     console.log(`Longest gaps in ms: ${JSON.stringify(longestGapsMs)}; without a pause: ${noiseMs}`);
     console.log(`Recorded pauses in ms: ${listPauses().join(" ")}`);
   }, TIMEOUT_MS);
@@ -130,13 +128,13 @@ describe.skipIf(!canRunLab)("backups of applications that write constantly", { t
     const damage = [];
     for (const backup of backups) damage.push(...(await findDamage(castle, backup, [writer])));
     expect(damage, `${damage.length} of ${BACKUPS} are damaged:\n${damage.join("\n")}\n`).toEqual([]);
-    const first = backups[0]?.acknowledged.get(writer) ?? Number.NaN;
-    expect((await readStatus(castle, writer)).acknowledged).toBeGreaterThan(first);
+    const [first = 0, ...later] = backups.map(({ acknowledged }) => acknowledged.get(writer) ?? 0);
+    expect(later.at(-1) ?? (await readStatus(castle, writer)).acknowledged).toBeGreaterThan(first);
   });
 
   it("restart no container, and keep each pause within the limit", async () => {
     expect(await listContainers()).toBe(containers);
-    expect(Math.max(...Object.values(longestGapsMs))).toBeLessThan(PAUSE_LIMIT_MS + SLACK_MS + noiseMs);
+    expect(Math.max(...Object.values(longestGapsMs))).toBeLessThan(PAUSE_LIMIT_MS + SLACK_MS);
   });
 
   it("run restic with no more weight than an application without requests has", async () => {
@@ -148,9 +146,9 @@ describe.skipIf(!canRunLab)("backups of applications that write constantly", { t
     for (const writer of BUSY) {
       const records = backups.flatMap((backup) => listConsistency(backup, writer));
       expect(records, `the writer ${writer.name}`).toMatchObject(records.map(() => ({ pointInTime: true })));
+      // A backup that falls between two writes needs no pause.
+      expect(records).toContainEqual(expect.objectContaining({ pausedMs: expect.any(Number) }));
     }
-    // A backup that falls between two writes needs no pause.
-    expect(listPauses()).not.toEqual([]);
   });
 
   it("record no pause for an idle claim", () => {

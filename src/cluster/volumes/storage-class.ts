@@ -85,7 +85,7 @@ while :; do sleep 3600 & wait $!; done`;
 
 /**
  * It requests no resources. Any request would put it among the Burstable pods, which together outweigh those without
- * requests by 17 to 1 or more: restic would take the processor from such applications until their probes fail.
+ * requests by far, such as 17 to 1: restic would take the processor from such applications until their probes fail.
  */
 function buildMover(nodes: StorageNodes): Manifest {
   const labels = { "app.kubernetes.io/name": MOVER };
