@@ -122,4 +122,25 @@ describe.skipIf(!canRunLab)("a backup of other drivers' claims", { timeout: 180_
     expect(held.map(({ consistency }) => consistency)).toEqual(claims.map(() => ({ pointInTime: true })));
     expect(cluster.warnings).toEqual([]);
   });
+
+  it("names the databases in claims that one pod writes to, but that were read at different moments", async () => {
+    const cluster = await DriverCluster.open(server);
+    for (const name of ["hooked", "wiki", "apart"]) await cluster.addClaim(name);
+    for (const name of ["wiki", "apart"])
+      await openDatabase(join(cluster.folder(name), "-$(touch x) '\n\u001b[2J##[error]"), "wal");
+    await cluster.runPod("careful", ["hooked"], HOOK);
+    await cluster.runPod("app", ["hooked", "wiki"]);
+    runHooksLocally();
+    const { held } = await cluster.backUp();
+    const explain = (other: string) =>
+      `pod family/app also writes to family/${other}, which was not copied at the same moment`;
+    expect(Object.fromEntries(held.map(({ claim, consistency }) => [claim, consistency]))).toEqual({
+      "family/apart": { pointInTime: true },
+      "family/hooked": { pointInTime: false, reason: explain("wiki"), databases: [] },
+      "family/wiki": { pointInTime: false, reason: explain("hooked"), databases: ["SQLite"] },
+    });
+    expect(cluster.warnings).toEqual([
+      expect.stringMatching(/^The backup of family\/wiki may be corrupt: .* castle.dev\/backup-stop/),
+    ]);
+  });
 });

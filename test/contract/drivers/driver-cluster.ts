@@ -137,7 +137,8 @@ export class DriverCluster {
   /** @returns the folder of its volumes on the node */
   async runPod(name: string, claims: readonly string[], annotations = {}): Promise<string> {
     const volumes = claims.map((claimName) => ({ name: claimName, persistentVolumeClaim: { claimName } }));
-    const spec = { nodeName: NODE, volumes, containers: [{ name, image: name }] };
+    const volumeMounts = claims.map((claim) => ({ name: claim, mountPath: `/${claim}` }));
+    const spec = { nodeName: NODE, volumes, containers: [{ name, image: name, volumeMounts }] };
     const metadata = { namespace, name, annotations };
     await createObject(this.api, Pods, { metadata, spec }, signal);
     const isRunning = async () => {

@@ -2,7 +2,6 @@ import { expect, it } from "vitest";
 import { Pods } from "../../../clients/kubernetes/model/pod.ts";
 import { groupClaims } from "./claim-groups.ts";
 import { findUnsharedMoments } from "./point-in-time/shared-moments.ts";
-import { describeWriter } from "./point-in-time/writers.ts";
 
 const buildPod = (claims: string, annotations = {}, readOnly = "") =>
   Pods.shape.parse({
@@ -58,6 +57,12 @@ it.each([
   },
   { when: "one is not of one moment", pods: [buildPod("ab"), buildPod("cd")], torn: "b", others: { a: "b" } },
   { when: "that one is only read", pods: [buildPod("ab", {}, "b")], torn: "b", others: {} },
+  {
+    when: "late pods are unknown",
+    pods: [buildPod("ab")],
+    late: "unknown",
+    others: { a: "c", b: "c", c: "d", d: "c" },
+  },
   { when: "one is missing", pods: [buildPod("ab")], missing: "b", others: { a: "b" } },
 ])("names a pod's claims that do not share the moment if $when", ({ pods, late, torn, missing, others }) => {
   const groups = groupClaims(name("abcd"), pods, []).map(({ claims }) => claims);
@@ -71,10 +76,10 @@ it.each([
     hook: false,
     consistency: { pointInTime: claim !== `n/${torn}` },
   }));
-  const writers = [...pods, buildPod(late ?? "")].flatMap((pod) => describeWriter(pod, []) ?? []);
-  const named = [...findUnsharedMoments(groups, held, writers)].map(([claim, reason]) => [
+  const after = late === "unknown" ? undefined : [buildPod(late ?? "")];
+  const named = [...findUnsharedMoments(groups, held, { before: pods, after })].map(([claim, reason]) => [
     claim.slice(2),
-    /also writes to n\/(.)/.exec(reason)?.[1],
+    /also writes? to n\/(.)/.exec(reason)?.[1],
   ]);
   expect(Object.fromEntries(named)).toEqual(others);
 });

@@ -6,7 +6,7 @@ import type { ClaimGroup } from "./claim-groups.ts";
 import { type ClaimRun, type MountedVolume, mountVolume } from "./claims/snapshot-claims.ts";
 import { BACKUP_COMMAND, listBackupHolds } from "./holds.ts";
 import type { LiveVolume, MomentRun } from "./point-in-time/live-volume.ts";
-import { type MomentResult, readMoment, warnOfDatabases } from "./point-in-time/read-moment.ts";
+import { type MomentResult, readMoment } from "./point-in-time/read-moment.ts";
 import { parseHeldClaim } from "./restore-plan.ts";
 import { type Hook, withHooks } from "./run-hooks.ts";
 import { withWorkloadsStopped } from "./stop-workloads.ts";
@@ -54,7 +54,6 @@ export async function snapshotGroup(run: GroupRun, group: ClaimGroup): Promise<M
   };
   const result = await (group.isStopped ? whileStopped(run, group, read) : read());
   const held = result.held.map((volume) => ({ ...volume, ...marks }));
-  warnOfDatabases(run, held);
   return { held, failures: new Map([...unmounted, ...result.failures]) };
 }
 

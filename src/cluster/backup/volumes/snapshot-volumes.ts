@@ -4,18 +4,25 @@ import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { groupBy } from "../../../support/group-by.ts";
 import { mapLimit } from "../../../support/map-limit.ts";
+import { describeInconsistentDatabase } from "../files/consistency.ts";
 import type { HeldVolume } from "../files/contents.ts";
 import { groupClaims } from "./claim-groups.ts";
 import { takeBaseBackup } from "./claims/base-backup.ts";
 import { findRestoredSnapshot } from "./claims/checked-mark.ts";
 import { isDeleted } from "./claims/mounts.ts";
-import { type ClaimPlan, findEarlier, PARALLEL_COPIES, readEarlier } from "./claims/snapshot-claims.ts";
+import {
+  type ClaimPlan,
+  findEarlier,
+  mountVolume,
+  PARALLEL_COPIES,
+  readEarlier,
+} from "./claims/snapshot-claims.ts";
 import type { TemporaryPods } from "./claims/temporary-pods.ts";
 import { findDiskFolders } from "./disk-folders.ts";
+import { findDatabases } from "./point-in-time/database-files.ts";
 import { openMomentRun } from "./point-in-time/live-volume.ts";
 import type { MomentResult } from "./point-in-time/read-moment.ts";
 import { findUnsharedMoments } from "./point-in-time/shared-moments.ts";
-import { describeWriter } from "./point-in-time/writers.ts";
 import { prepareRepository } from "./repository-upkeep.ts";
 import { parseHeldClaim } from "./restore-plan.ts";
 import { type GroupRun, snapshotGroup } from "./snapshot-group.ts";
@@ -58,9 +65,9 @@ export async function snapshotVolumes(
   const run = { ...openMomentRun(base, pods), earlier, folders };
   const names = [...folders.keys(), ...plan.files.map(({ claim }) => claim)];
   const listPods = () => list(run.api, Pods, { fieldSelector: UNFINISHED, signal: run.signal });
-  const users = names.length === 0 ? [] : await listPods();
+  const before = names.length === 0 ? [] : await listPods();
   const stopped = run.leftovers.map(({ claim }) => formatClaim(claim));
-  const groups = groupClaims(names, users, stopped);
+  const groups = groupClaims(names, before, stopped);
   const tasks: readonly Task[] = [
     ...plan.databases.map((database) => ({
       claims: database.claims.map(({ claim }) => claim),
@@ -82,20 +89,32 @@ export async function snapshotVolumes(
   await Promise.all([...lanes].map(async ([node, own]) => node === undefined || mapLimit(own, 1, attempt)));
   await mapLimit(lanes.get(undefined) ?? [], PARALLEL_COPIES, attempt);
   if (errors.length > 0) throw errors[0];
-  // A pod may have started meanwhile. If the API is gone by now, the snapshots are still worth storing.
-  const later = names.length > 1 ? await listPods().catch(ignoreFailure) : undefined;
-  const writers = [...users, ...(later ?? [])].flatMap((pod) => describeWriter(pod, []) ?? []);
+  // If the API is gone by now, the snapshots are still worth storing.
+  const after = names.length > 1 ? await listPods().catch(ignoreFailure) : before;
   const held = [...result.folders.held, ...result.claims.held];
   const reasons = findUnsharedMoments(
     groups.map(({ claims }) => claims),
     held,
-    writers,
+    { before, after },
   );
   for (const volume of held) {
     const reason = reasons.get(volume.claim);
-    if (reason !== undefined) volume.consistency = { ...volume.consistency, pointInTime: false, reason };
+    if (reason !== undefined) {
+      const databases = await searchAgain(run, volume).catch(ignoreFailure);
+      volume.consistency = { ...volume.consistency, pointInTime: false, reason, databases };
+    }
+    const finding = describeInconsistentDatabase(volume);
+    if (finding !== undefined) run.report({ type: "warning", ...finding });
   }
   return result;
+}
+
+/** Looks for databases in a claim whose group has ended. @throws CastleError volume/…, kubernetes/… */
+async function searchAgain(run: GroupRun, { claim, node }: HeldVolume): Promise<string[] | undefined> {
+  const folder = run.folders.get(claim);
+  if (folder !== undefined) return findDatabases(folder);
+  const mounted = await mountVolume(run, claim, node);
+  return findDatabases(mounted).finally(mounted.release);
 }
 
 async function runTask(

@@ -1,6 +1,5 @@
 import { ignoreFailure, isFailure } from "../../../../support/errors/failure.ts";
 import { MIB } from "../../../../support/units.ts";
-import { describeInconsistentDatabase } from "../../files/consistency.ts";
 import type { Consistency, HeldVolume } from "../../files/contents.ts";
 import { explainMissing } from "../take-snapshot.ts";
 import { captureMoment } from "./capture-moment.ts";
@@ -109,9 +108,4 @@ async function assess(
   if (lacksWatcher && isStopped && !volume.isShare) return undefined;
   if (reason === undefined) return { pointInTime: true, pausedMs };
   return { pointInTime: false, pausedMs, reason, databases: await findDatabases(volume) };
-}
-
-export function warnOfDatabases({ report }: MomentRun, held: readonly HeldVolume[]): void {
-  for (const finding of held.flatMap((volume) => describeInconsistentDatabase(volume) ?? []))
-    report({ type: "warning", ...finding });
 }
