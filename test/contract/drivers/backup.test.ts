@@ -19,6 +19,9 @@ import { DriverCluster, namespace, signal } from "./driver-cluster.ts";
 let server: ApiServer;
 const HOOK = { "castle.dev/backup-before": "true" };
 
+const explain = (other: string) =>
+  `pod family/app also writes to family/${other}, which was not copied at the same moment`;
+
 function runHooksLocally(): void {
   vi.spyOn(podExec, "openExec").mockImplementation(async (_, command) => execLocally(command, { cwd: "/" }));
 }
@@ -132,8 +135,6 @@ describe.skipIf(!canRunLab)("a backup of other drivers' claims", { timeout: 180_
     await cluster.runPod("app", ["hooked", "wiki"]);
     runHooksLocally();
     const { held } = await cluster.backUp();
-    const explain = (other: string) =>
-      `pod family/app also writes to family/${other}, which was not copied at the same moment`;
     expect(Object.fromEntries(held.map(({ claim, consistency }) => [claim, consistency]))).toEqual({
       "family/apart": { pointInTime: true },
       "family/hooked": { pointInTime: false, reason: explain("wiki"), databases: [] },

@@ -114,7 +114,11 @@ async function searchAgain(run: GroupRun, { claim, node }: HeldVolume): Promise<
   const folder = run.folders.get(claim);
   if (folder !== undefined) return findDatabases(folder);
   const mounted = await mountVolume(run, claim, node);
-  return findDatabases(mounted).finally(mounted.release);
+  try {
+    return await findDatabases(mounted);
+  } finally {
+    await mounted.release();
+  }
 }
 
 async function runTask(
