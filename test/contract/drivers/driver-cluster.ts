@@ -205,7 +205,8 @@ export class DriverCluster {
     const effects = held.flatMap(({ claim, snapshot }) =>
       names.has(claim) ? { kind: "restore-volume", claim, snapshot, ifEmpty: true } : [],
     );
-    const up = { castle: { nodes: [] }, report: this.report, signal, timeout, recovery, effects };
+    const castle = { nodes: [], backup: { volumes: { include: ["*/*"], exclude: [] } } };
+    const up = { castle, report: this.report, signal, timeout, recovery, effects };
     // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- no machine is involved
     await recoverClaims(up as unknown as CastleRun, this.api, Promise.resolve());
     return failures.map(({ error }) => error.message);
