@@ -1,6 +1,7 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { documents } from "../src/cli/documents.ts";
+import { addRemark, describeConsistency } from "../src/cluster/backup/files/consistency.ts";
 import { run } from "../src/support/run.ts";
 import { CastleCommand } from "../test/e2e/castle-command.ts";
 import {
@@ -32,7 +33,8 @@ interface Cost {
   readonly seconds: number;
   /** The longest gap on the application's own clock. Without a pause, that is the noise of a busy machine. */
   readonly gapMs: number;
-  readonly isPointInTime: boolean;
+  /** Why it is not of one moment. */
+  readonly remark: string | undefined;
 }
 
 /** `CASTLE_TEST_DRIVER=qemu` measures on XFS, which can clone files. */
@@ -72,8 +74,8 @@ function parseWorkload(text: string): Workload {
     throw new TypeError(`CASTLE_BENCH_WORKLOADS has "${text}"; write it like ${WORKLOADS}`);
   const size = Number(digits) * (unit === "GiB" ? 1024 : 1);
   const kind = unit === "files" ? "files" : "journal";
-  // A small file takes one block and one inode, and ext4 has an inode for each 16 KiB. A database may be copied once.
-  const mib = unit === "files" ? size / 64 : 2 * size;
+  // A small file takes one block and one inode, and ext4 has an inode for each 16 KiB. A database's clone may grow to its size, and may take half of the free space.
+  const mib = unit === "files" ? size / 64 : 4 * size;
   return {
     label: `${digits} ${unit}`,
     writer: { name: `${kind}-${size}`, kind, size },
@@ -104,9 +106,8 @@ async function measureWorkload(
     for (const { who, installation, costs, target } of ways) {
       const cost = await measureBackup(castle, writer, target, installation);
       costs.push(cost);
-      tell(
-        `${count} of ${runs}: ${label}: ${who}: ${cost.seconds.toFixed(1)} s, longest gap ${cost.gapMs} ms`,
-      );
+      const figures = `${cost.seconds.toFixed(1)} s, longest gap ${cost.gapMs} ms`;
+      tell(addRemark(`${count} of ${runs}: ${label}: ${who}: ${figures}`, cost.remark));
     }
   }
   await rm(place, { recursive: true });
@@ -114,7 +115,7 @@ async function measureWorkload(
     values: select(own),
     against: { commit, values: select(earlier) },
   });
-  const share = (100 * own.filter(({ isPointInTime }) => isPointInTime).length) / own.length;
+  const share = (100 * own.filter(({ remark }) => remark === undefined).length) / own.length;
   return [
     {
       what: `${label}: longest pause`,
@@ -147,8 +148,9 @@ async function measureBackup(
   const { exitCode, stdout, stderr } = await castle.try("backup", "--to", target, "-o", "json");
   const seconds = (performance.now() - start) / 1000;
   castle.installation = undefined;
-  const held = documents.CastleBackup.safeParse(JSON.parse(stdout)).data?.volumes?.held ?? [];
-  if (held.length !== 1) throw new Error(`castle backup: exit ${exitCode}\n${stdout}\n${stderr}`);
+  const [held, ...others] = documents.CastleBackup.safeParse(JSON.parse(stdout)).data?.volumes?.held ?? [];
+  if (held === undefined || others.length > 0)
+    throw new Error(`castle backup: exit ${exitCode}\n${stdout}\n${stderr}`);
   const { longestGapMs } = await readStatus(castle, writer);
-  return { seconds, gapMs: longestGapMs, isPointInTime: held[0]?.consistency?.pointInTime === true };
+  return { seconds, gapMs: longestGapMs, remark: describeConsistency(held) };
 }
