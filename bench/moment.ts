@@ -74,7 +74,8 @@ function parseWorkload(text: string): Workload {
     throw new TypeError(`CASTLE_BENCH_WORKLOADS has "${text}"; write it like ${WORKLOADS}`);
   const size = Number(digits) * (unit === "GiB" ? 1024 : 1);
   const kind = unit === "files" ? "files" : "journal";
-  // A small file takes one block and one inode, and ext4 has an inode for each 16 KiB. A database's clone may grow to its size, and may take half of the free space.
+  // A small file takes one block and one inode, and ext4 has an inode for each 16 KiB.
+  // A database's clone may grow to its size, and may take half of the free space.
   const mib = unit === "files" ? size / 64 : 4 * size;
   return {
     label: `${digits} ${unit}`,

@@ -100,7 +100,7 @@ export async function snapshotVolumes(
   for (const volume of held) {
     const reason = reasons.get(volume.claim);
     if (reason !== undefined) {
-      const databases = await searchAgain(run, volume).catch(ignoreFailure);
+      const databases = await findDatabasesLater(run, volume).catch(ignoreFailure);
       volume.consistency = { ...volume.consistency, pointInTime: false, reason, databases };
     }
     const finding = describeInconsistentDatabase(volume);
@@ -110,7 +110,7 @@ export async function snapshotVolumes(
 }
 
 /** Looks for databases in a claim whose group has ended. @throws CastleError volume/…, kubernetes/… */
-async function searchAgain(run: GroupRun, { claim, node }: HeldVolume): Promise<string[] | undefined> {
+async function findDatabasesLater(run: GroupRun, { claim, node }: HeldVolume): Promise<string[] | undefined> {
   const folder = run.folders.get(claim);
   if (folder !== undefined) return findDatabases(folder);
   const mounted = await mountVolume(run, claim, node);
