@@ -61,6 +61,7 @@ try {
   add(license, "libexec/node/LICENSE", 0o644);
   run("tar", "-xzf", join(folder, `${packageName}-${version}.tgz`), "-C", folder);
   fs.renameSync(join(folder, "package"), join(folder, name, "libexec/castle"));
+  add(join(folder, name, "libexec/castle/dist/THIRD-PARTY-LICENSES.txt"), "THIRD-PARTY-LICENSES.txt", 0o644);
   // If root unpacks the archive, the files must not belong to whoever has the builder's user ID.
   const owner = run("tar", "--version").includes("GNU")
     ? ["--owner=0", "--group=0"]

@@ -6,7 +6,8 @@ import { cp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
-import { build } from "esbuild";
+import * as esbuild from "esbuild";
+import { findLibraries, renderLicenses } from "./libraries.js";
 
 /** How long files from earlier builds remain, in milliseconds, because a running command may still load them. */
 const KEPT = 24 * 60 * 60_000;
@@ -41,6 +42,9 @@ const FOR_NODE = {
   },
   logLevel: "warning",
 };
+
+/** What each build has read, for the list of libraries. */
+const metafiles = [];
 
 await build({
   ...FOR_NODE,
@@ -91,10 +95,22 @@ await build({
 for (const path of READ) {
   await cp(join(root, path), join(dist, path.split("/").at(-1)), { recursive: true });
 }
+const libraries = findLibraries(root, metafiles);
+await writeFile(join(dist, "THIRD-PARTY-LICENSES.txt"), renderLicenses(root, libraries));
+await writeFile(
+  join(dist, "libraries.json"),
+  `${JSON.stringify(libraries, ["name", "version", "license", "path"], 2)}\n`,
+);
 await writeFile(join(dist, "commit.txt"), findCommit());
 for (const name of await readdir(dist)) {
   const { mtimeMs } = await stat(join(dist, name));
   if (Date.now() - mtimeMs > KEPT) await rm(join(dist, name), { recursive: true });
+}
+
+async function build(options) {
+  const result = await esbuild.build({ ...options, metafile: true });
+  metafiles.push(result.metafile);
+  return result;
 }
 
 /** The commit for `castle --version`, with ".dirty" if tracked files have changed. Empty if it is unknown. */
