@@ -9,7 +9,7 @@ const page = readFileSync(join(root, "docs", "contributing", "architecture.md"),
 /** Each row of the layout table: a folder of `src`, and its subfolders if their order is fixed too. */
 const LAYOUT = [...page.matchAll(/^\| `([a-z]+)` \|[^|]*\|([^|]*)\|$/gm)].map(([, name, inner]) => ({
   name,
-  subfolders: [...inner.matchAll(/`([a-z]+)`/g)].map(([, subfolder]) => subfolder),
+  subfolders: [...inner.matchAll(/`([a-z/]+)`/g)].map(([, subfolder]) => subfolder),
 }));
 /** For example `src/cli/`, …, `src/features/dashboard/`, `src/features/diff/`, …, `src/support/`. */
 export const ORDER = LAYOUT.flatMap(({ name, subfolders }) =>
@@ -17,6 +17,9 @@ export const ORDER = LAYOUT.flatMap(({ name, subfolders }) =>
 );
 /** They open a run on the cluster, while `cli` only parses flags and prints. */
 const CHANGE_RUNNERS = new Set(["src/cluster/change/run-change.ts", "src/cluster/change/change-castle.ts"]);
+
+/** A nested folder, such as `src/cluster/backup/files/`, is listed after its parent and has a rank of its own. */
+const findRank = (path) => ORDER.findLastIndex((folder) => path.startsWith(folder));
 
 /** Why `file` must not import `target`; undefined: it may. Both are relative to the repository. */
 export function checkImport(file, target) {
@@ -26,7 +29,7 @@ export function checkImport(file, target) {
   if (file.startsWith("src/cli/") && CHANGE_RUNNERS.has(target))
     return `src/cli must not import ${target}; plan and run the command in its feature`;
   if (!target.startsWith("src/")) return undefined;
-  const [from, to] = [file, target].map((path) => ORDER.findIndex((folder) => path.startsWith(folder)));
+  const [from, to] = [file, target].map((path) => findRank(path));
   if (from === -1 || to === -1)
     return `${from === -1 ? file : target} is in no folder of the layout in docs/contributing/architecture.md`;
   if (to < from)

@@ -78,8 +78,7 @@ export const releaseParts: readonly ReleasePart[] = [
     {
       cluster: "t-home",
       folders: [
-        "cluster/platform",
-        "cluster/volumes",
+        ...["examination", "platform", "secrets", "volumes"].map((name) => `cluster/${name}`),
         ...[
           "access",
           "alerts",
@@ -134,7 +133,9 @@ export const releaseParts: readonly ReleasePart[] = [
   defineJourney("nodes", ["up", "replace", "scale", "ghosts", "rolling-update", "upgrade"], {
     cluster: "t-nodes",
     folders: [
-      ...["change", "context", "infrastructure", "node"].map((name) => `cluster/${name}`),
+      ...["change", "config", "context", "hypervisor", "infrastructure", "node", "plan", "tools", "up"].map(
+        (name) => `cluster/${name}`,
+      ),
       ...["ghosts", "init", "lab", "nodes", "parts", "status", "up", "upgrade"].map(
         (name) => `features/${name}`,
       ),

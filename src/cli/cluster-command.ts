@@ -1,5 +1,5 @@
 import type { SpecFile } from "../cluster/context/context.ts";
-import { loadCastle } from "../cluster/context/spec-file.ts";
+import { loadCastle } from "../cluster/config/spec-file.ts";
 import type { Context } from "./context.ts";
 import type { FileFlags } from "./flags.ts";
 import { type CommandResult, createCommand } from "./output.ts";

@@ -58,7 +58,7 @@ export async function completeWords(
       : [],
   );
   const listNames = async (placeholder: string) => {
-    const { readBareSpec } = await import("../cluster/context/spec-file.ts");
+    const { readBareSpec } = await import("../cluster/config/spec-file.ts");
     const file = findFileFlag(words) ?? context.env["CASTLE_FILE"] ?? "castle.yaml";
     const { nodes, sites = [] } = (await readBareSpec({ ...context, report: () => {} }, file)).castle;
     const hosts = nodes.map(({ name, host, metal }) => (metal === undefined ? host : name));

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { changePlan } from "../cluster/change/documents.ts";
+import { changePlan } from "../cluster/plan/documents.ts";
 import { accessDocuments } from "../features/access/documents.ts";
 import { adoptDocuments } from "../features/adopt/documents.ts";
 import { alertDocuments } from "../features/alerts/documents.ts";

@@ -1,5 +1,5 @@
 import type { Findings } from "../features/doctor/diagnose-sources.ts";
-import { rules } from "../features/doctor/diagnose.ts";
+import { rules } from "../cluster/examination/diagnose.ts";
 import type { RuleFinding } from "../manifests/read/finding.ts";
 import { formatCount } from "../support/format.ts";
 

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { applyObjects } from "../../src/clients/kubernetes/apply.ts";
-import { installMonitors, removeMonitors } from "../../src/cluster/backup/own-prometheus.ts";
+import { installMonitors, removeMonitors } from "../../src/cluster/backup/schedule/own-prometheus.ts";
 import { NAMESPACE_OBJECT } from "../../src/cluster/volumes/storage-class.ts";
 import { alertCastle, SCHEDULE } from "../fixtures/alert-spec.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";

@@ -3,9 +3,9 @@ import { addWebhookService } from "../../src/cluster/platform/gitops/manifests.t
 import { checkPrometheus } from "../../src/features/alerts/test-prometheus.ts";
 import { rules } from "../../src/manifests/platform/monitoring/rules.ts";
 import { Secret } from "../../src/support/secret.ts";
-import { formatMetrics } from "../../src/cluster/backup/volumes/schedule/status.ts";
-import { notify } from "../../src/cluster/backup/volumes/schedule/notification.ts";
-import { settingsShape } from "../../src/cluster/backup/volumes/schedule/settings.ts";
+import { formatMetrics } from "../../src/cluster/backup/schedule/status.ts";
+import { notify } from "../../src/cluster/backup/schedule/notification.ts";
+import { settingsShape } from "../../src/cluster/backup/schedule/settings.ts";
 import { describeIncomplete } from "../../src/cluster/backup/volumes/write-backup.ts";
 import {
   serveMail,

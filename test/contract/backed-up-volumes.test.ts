@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 // First, because it replaces modules.
 import { prepare } from "../fixtures/loopback-cluster.ts";
-import { openSecretStore } from "../../src/cluster/context/secret-store.ts";
+import { openSecretStore } from "../../src/cluster/secrets/secret-store.ts";
 import { Secret } from "../../src/support/secret.ts";
 
 const STORAGE = { storage: { size: "1GiB" } };

@@ -10,7 +10,7 @@ import { sealBackup } from "../../src/cluster/backup/files/archive.ts";
 import type { BackupVolumes } from "../../src/cluster/backup/files/contents.ts";
 import { backupFileName } from "../../src/cluster/backup/files/file-name.ts";
 import { writeRecord } from "../../src/cluster/backup/files/kept-copies.ts";
-import { createFolderStorage } from "../../src/cluster/backup/files/storage/folder.ts";
+import { createFolderStorage } from "../../src/clients/storage/folder.ts";
 import { formatSidecars } from "../../src/cluster/backup/files/stored-backups.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { castle } from "../fixtures/cli-context.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
 import { addPassword } from "../../src/cluster/backup/volumes/passwords.ts";
 import { runRestic as runInMover } from "../../src/cluster/backup/volumes/restic.ts";
-import { runLocalRestic, verifyVolumes } from "../../src/cluster/backup/verify-volumes.ts";
+import { runLocalRestic, verifyVolumes } from "../../src/cluster/backup/verify/verify-volumes.ts";
 import { volumePath } from "../../src/manifests/platform/storage/layout.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { canRunLab } from "../fixtures/parts.ts";

@@ -2,9 +2,9 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
-import { compareRestored, compareKeys } from "../../src/cluster/backup/files/snapshot/difference.ts";
-import { EtcdHistory } from "../../src/cluster/backup/files/snapshot/history.ts";
-import { extractDatabase } from "../../src/cluster/backup/files/snapshot/integrity.ts";
+import { compareRestored, compareKeys } from "../../src/clients/etcd/difference.ts";
+import { EtcdHistory } from "../../src/clients/etcd/history.ts";
+import { extractDatabase } from "../../src/clients/etcd/integrity.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { EtcdServer } from "./backup/etcd.ts";
 

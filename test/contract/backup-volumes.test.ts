@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { createFolderStorage } from "../../src/cluster/backup/files/storage/folder.ts";
+import { createFolderStorage } from "../../src/clients/storage/folder.ts";
 import { readBackups } from "../../src/cluster/backup/files/stored-backups.ts";
 import type { KubernetesApi } from "../../src/clients/kubernetes/api.ts";
 import * as podExec from "../../src/clients/kubernetes/pod-exec.ts";

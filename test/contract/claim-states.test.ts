@@ -8,20 +8,20 @@ import { nameHypervisor } from "../../src/cluster/backup/files/origin.ts";
 import { formatSidecars, type Proof, writeProof } from "../../src/cluster/backup/files/stored-backups.ts";
 import { formatClaims } from "../../src/cli/commands/adopt.run.ts";
 import { documents } from "../../src/cli/documents.ts";
-import { withKubernetesApi } from "../../src/cluster/context/access.ts";
-import { openBackupStorage } from "../../src/cluster/context/backups.ts";
-import { examineData } from "../../src/features/status/examine-data.ts";
-import { examineCastle, openStatusSources } from "../../src/features/status/examination.ts";
-import { loadCastle } from "../../src/cluster/context/spec-file.ts";
-import { describeHold } from "../../src/features/doctor/checks/volume-holds.ts";
+import { withKubernetesApi } from "../../src/cluster/secrets/access.ts";
+import { openBackupStorage } from "../../src/cluster/backup/open-storage.ts";
+import { examineData } from "../../src/cluster/examination/status/examine-data.ts";
+import { examineCastle, openStatusSources } from "../../src/cluster/examination/status/examine.ts";
+import { loadCastle } from "../../src/cluster/config/spec-file.ts";
+import { describeHold } from "../../src/cluster/examination/checks/volume-holds.ts";
 import { ON_NODE, ON_SHARE, type StubClaim, serveClaims } from "../fixtures/claims.ts";
 import { fakeTerminal, castle as runCastle } from "../fixtures/cli-context.ts";
 import { AT, healthyExamination } from "../fixtures/examination/healthy.ts";
 
-vi.mock(import("../../src/cluster/context/access.ts"));
-vi.mock(import("../../src/cluster/change/volume-record.ts"));
-vi.mock(import("../../src/cluster/context/current-secrets.ts"));
-vi.mock(import("../../src/features/status/examination.ts"), async (load) => ({
+vi.mock(import("../../src/cluster/secrets/access.ts"));
+vi.mock(import("../../src/cluster/backup/loss/volume-record.ts"));
+vi.mock(import("../../src/cluster/secrets/current-secrets.ts"));
+vi.mock(import("../../src/cluster/examination/status/examine.ts"), async (load) => ({
   ...(await load()),
   examineCastle: vi.fn(),
   openStatusSources: vi.fn(),

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { stringify } from "yaml";
-import { diagnose } from "../../src/features/doctor/diagnose.ts";
+import { diagnose } from "../../src/cluster/examination/diagnose.ts";
 import { readPath } from "../../src/manifests/read/repository/read.ts";
 import { createChart, createObject, createRelease, openCharts } from "../fixtures/charts.ts";
 import { writeFolder } from "../fixtures/doctor-files.ts";

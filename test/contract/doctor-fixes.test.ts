@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { applyObjects } from "../../src/clients/kubernetes/apply.ts";
-import { rules } from "../../src/features/doctor/diagnose.ts";
+import { rules } from "../../src/cluster/examination/diagnose.ts";
 import { diagnoseInput } from "../../src/features/doctor/diagnose-sources.ts";
 import { createDoctorInput } from "../../src/features/doctor/doctor-input.ts";
-import { examineCluster } from "../../src/features/doctor/examine/examine.ts";
+import { examineCluster } from "../../src/cluster/examination/examine/examine.ts";
 import { SourceObjects } from "../../src/manifests/platform/sources.ts";
 import type { RuleFinding } from "../../src/manifests/read/finding.ts";
 import { selectStrings } from "../../src/manifests/read/objects/fields.ts";

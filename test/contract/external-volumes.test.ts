@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import {
   restoreExternalVolumes,
   saveExternalVolumes,
-} from "../../src/cluster/backup/recovery/external-volumes.ts";
+} from "../../src/cluster/backup/restore/external-volumes.ts";
 import { listForeignVolumes, PROXMOX_DRIVER } from "../../src/cluster/volumes/foreign.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";

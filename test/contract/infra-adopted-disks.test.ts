@@ -1,7 +1,7 @@
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, it, vi } from "vitest";
-import { loadCastle } from "../../src/cluster/context/spec-file.ts";
+import { loadCastle } from "../../src/cluster/config/spec-file.ts";
 import { keepDisks, returnDisks } from "../../src/clients/machines/proxmox/adopted-disks/transfer.ts";
 import { listReplaced } from "../../src/clients/machines/proxmox/handover.ts";
 import { preflight } from "../../src/clients/machines/proxmox/preflight.ts";

@@ -5,7 +5,7 @@ import { sample, shuffledSubarray } from "fast-check";
 import { setMaxListeners } from "node:events";
 import { ensureMachines, planMachineChange } from "../../src/cluster/infrastructure/machines.ts";
 import { getNode } from "../../src/features/nodes/replace.ts";
-import { rollChanges } from "../../src/features/up/rolling-update.ts";
+import { rollChanges } from "../../src/cluster/up/rolling-update.ts";
 import { describeChange } from "../../src/clients/machines/plan.ts";
 import { selectProviders } from "../../src/clients/machines/providers.ts";
 import { updateStoppedMachine } from "../../src/clients/machines/proxmox/machine-changes.ts";

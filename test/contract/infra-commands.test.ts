@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { join } from "node:path";
 import { writeFile } from "node:fs/promises";
-import { requireInfrastructure } from "../../src/cluster/context/infrastructure.ts";
-import { loadCastle } from "../../src/cluster/context/spec-file.ts";
+import { requireInfrastructure } from "../../src/cluster/hypervisor/infrastructure.ts";
+import { loadCastle } from "../../src/cluster/config/spec-file.ts";
 import { assertNoExtraDisks } from "../../src/cluster/infrastructure/data-disks.ts";
 import { getNode } from "../../src/features/nodes/replace.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";

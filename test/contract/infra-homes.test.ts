@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { loadCastle } from "../../src/cluster/context/spec-file.ts";
+import { loadCastle } from "../../src/cluster/config/spec-file.ts";
 import { preflight } from "../../src/clients/machines/proxmox/preflight.ts";
 import { BUSES, MAPPING_USE, ROLE_PRIVILEGES } from "../../src/clients/machines/proxmox/privileges.ts";
 import { withProxmox } from "../../src/clients/machines/proxmox/proxmox-client.ts";

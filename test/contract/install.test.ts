@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { execa } from "execa";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import manifest from "../../package.json" with { type: "json" };
-import { CLIENT_ID, CLIENT_SECRET } from "../../src/cluster/context/secret-store.ts";
+import { CLIENT_ID, CLIENT_SECRET } from "../../src/cluster/secrets/secret-store.ts";
 import { serveInfisical } from "../../src/lab/infisical/server.ts";
 import { installNpmPackage } from "../fixtures/conda.ts";
 import {

@@ -5,7 +5,7 @@ import { POLICY_NAME, SCOPE_ANNOTATION } from "../../src/clients/flux/remediatio
 import { Policies } from "../../src/clients/kubernetes/model/admission.ts";
 import { find } from "../../src/clients/kubernetes/model/read.ts";
 import type { CastleRun } from "../../src/cluster/infrastructure/castle-run.ts";
-import { recoverClaims } from "../../src/cluster/backup/recovery/recover-claims.ts";
+import { recoverClaims } from "../../src/cluster/backup/restore/recover-claims.ts";
 import { createClaim } from "../../src/cluster/backup/volumes/claims/definitions.ts";
 import { placeRecoveries, releaseHolds } from "../../src/cluster/backup/volumes/holds.ts";
 import { deleteClaim } from "../../src/cluster/volumes/persistent-volumes.ts";

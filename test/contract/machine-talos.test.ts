@@ -3,7 +3,7 @@ import { mkdtemp, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { assertConfinedMachines } from "../../src/cluster/context/lab.ts";
+import { assertConfinedMachines } from "../../src/cluster/hypervisor/lab.ts";
 import { labFolders } from "../../src/lab/folders.ts";
 import { cgroupFolders, prepareExecCgroup } from "../../src/lab/machine/cgroup.ts";
 import { machineNames, runcRoot } from "../../src/lab/machine/names.ts";

@@ -1,7 +1,7 @@
 import { tmpdir } from "node:os";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { resolveCastleImages } from "../../src/cluster/context/platform-inputs.ts";
-import { pushOwnImages } from "../../src/features/up/own-images.ts";
+import { resolveCastleImages } from "../../src/cluster/config/platform-inputs.ts";
+import { pushOwnImages } from "../../src/cluster/up/own-images.ts";
 import { fakeTerminal } from "../fixtures/cli-context.ts";
 import { canRunLab, partsStore } from "../fixtures/parts.ts";
 import { serveOnLoopback } from "../fixtures/loopback-server.ts";

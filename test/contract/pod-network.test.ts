@@ -7,7 +7,7 @@ import { z } from "zod";
 import type { StepEvent } from "../../src/support/journal/step.ts";
 import { castleHome } from "../../src/cluster/infrastructure/home.ts";
 import { installPodNetwork } from "../../src/cluster/platform/pod-network/install.ts";
-import { startPodNetwork } from "../../src/features/up/pod-network/start.ts";
+import { startPodNetwork } from "../../src/cluster/up/pod-network/start.ts";
 import { applyObjects } from "../../src/clients/kubernetes/apply.ts";
 import { buildCiliumSecrets } from "../../src/cluster/platform/cluster-secrets.ts";
 import { packChart } from "../../src/cluster/platform/gitops/pack-chart.ts";

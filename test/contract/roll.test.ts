@@ -3,7 +3,7 @@ import { selectProviders } from "../../src/clients/machines/providers.ts";
 import { locateTerraform } from "../../src/clients/machines/terraform-program.ts";
 import { ensureMachines } from "../../src/cluster/infrastructure/machines.ts";
 import { planNodeChange } from "../../src/cluster/node/node-change.ts";
-import { rollChanges, syncGuestAgent } from "../../src/features/up/rolling-update.ts";
+import { rollChanges, syncGuestAgent } from "../../src/cluster/up/rolling-update.ts";
 import type { Castle } from "../../src/spec/castle.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { partOrSkip } from "../fixtures/parts.ts";

@@ -1,17 +1,17 @@
 import { copyFile, cp, mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { updateScheduleAfter } from "../../src/cluster/change/backup-schedule.ts";
-import { openBackupStorage } from "../../src/cluster/context/backups.ts";
+import { updateScheduleAfter } from "../../src/cluster/backup/schedule/update-schedule.ts";
+import { openBackupStorage } from "../../src/cluster/backup/open-storage.ts";
 import {
   CLIENT_ID,
   CLIENT_SECRET,
   listStoreFiles,
   loadUserIdentity,
   openSecretStore,
-} from "../../src/cluster/context/secret-store.ts";
+} from "../../src/cluster/secrets/secret-store.ts";
 import { serveInfisical } from "../../src/lab/infisical/server.ts";
-import { installSchedule } from "../../src/cluster/backup/install-schedule.ts";
+import { installSchedule } from "../../src/cluster/backup/schedule/install-schedule.ts";
 import { deriveRecipient, generateKey } from "../../src/clients/secrets/age.ts";
 import { run } from "../../src/support/run.ts";
 import { openScratch } from "../../src/support/scratch-folder.ts";
@@ -22,12 +22,12 @@ import {
   listIds,
   resticEnvironment,
 } from "../../src/cluster/backup/volumes/repository.ts";
-import { openRestoreSource } from "../../src/cluster/backup/volumes/restore-source.ts";
-import { settingsShape } from "../../src/cluster/backup/volumes/schedule/settings.ts";
+import { openRestoreSource } from "../../src/cluster/backup/restore/open-repository.ts";
+import { settingsShape } from "../../src/cluster/backup/schedule/settings.ts";
 import { KEY, S3Server } from "./backup/s3-server.ts";
 import { type Cluster, createCluster } from "../fixtures/rotating-cluster.ts";
 import { rebuild } from "../../src/features/reset/rebuild.ts";
-import { createRotationStore } from "../../src/features/rotate/durable.ts";
+import { createRotationStore } from "../../src/cluster/secrets/durable-store.ts";
 
 const STORAGE = "storage: { size: 1GiB }";
 const SCHEDULE = 'to: s3://backups/fort, schedule: "0 3 * * *", keep: 3';

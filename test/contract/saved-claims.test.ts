@@ -1,6 +1,6 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import type { SavedClaim } from "../../src/cluster/backup/files/contents.ts";
-import { createFolderStorage } from "../../src/cluster/backup/files/storage/folder.ts";
+import { createFolderStorage } from "../../src/clients/storage/folder.ts";
 import { CastleError } from "../../src/support/errors/castle-error.ts";
 import { Namespaces, ServiceAccounts } from "../../src/clients/kubernetes/model/core.ts";
 import { Pods } from "../../src/clients/kubernetes/model/pod.ts";
@@ -8,10 +8,10 @@ import { get, list } from "../../src/clients/kubernetes/model/read.ts";
 import { PersistentVolumeClaims, PersistentVolumes } from "../../src/clients/kubernetes/model/storage.ts";
 import { createObject, patchObject } from "../../src/clients/kubernetes/model/write.ts";
 import type { CastleRun } from "../../src/cluster/infrastructure/castle-run.ts";
-import { recoverClaims } from "../../src/cluster/backup/recovery/recover-claims.ts";
-import { recreateClaims, saveClaims } from "../../src/cluster/backup/recovery/saved-claims.ts";
-import { decideRestores, listRestoreEffects } from "../../src/cluster/change/decide-restores.ts";
-import { holdClaims, listHeldClaims } from "../../src/cluster/change/hold-claims.ts";
+import { recoverClaims } from "../../src/cluster/backup/restore/recover-claims.ts";
+import { recreateClaims, saveClaims } from "../../src/cluster/backup/restore/saved-claims.ts";
+import { chooseSnapshots, listRestoreEffects } from "../../src/cluster/backup/restore/choose-snapshots.ts";
+import { holdClaims, listHeldClaims } from "../../src/cluster/backup/restore/hold-claims.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { sha256 } from "../../src/support/sha256.ts";
 import type { OpenCopies } from "../../src/cluster/backup/volumes/claims/copies.ts";
@@ -44,7 +44,7 @@ function createRun(openCopies: () => Promise<unknown>, overrides = {}) {
     }));
     // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- only the names of the copies matter
     const open = openCopies as OpenCopies;
-    return listHeldClaims(listRestoreEffects(await decideRestores(open, castle.backup.volumes, candidates)));
+    return listHeldClaims(listRestoreEffects(await chooseSnapshots(open, castle.backup.volumes, candidates)));
   };
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- no machine is involved
   return {

@@ -5,9 +5,9 @@ import { beforeEach, describe, expect, it } from "vitest";
 import { deriveRecipient, generateKey } from "../../src/clients/secrets/age.ts";
 import { extendStore } from "../../src/clients/secrets/store.ts";
 import { putWithCopy } from "../../src/clients/secrets/values.ts";
-import { readSecrets } from "../../src/cluster/backup/create-backup.ts";
-import { sealForSchedule } from "../../src/cluster/backup/install-schedule.ts";
-import { openSecretStore } from "../../src/cluster/context/secret-store.ts";
+import { readSecrets } from "../../src/cluster/backup/take/create-backup.ts";
+import { sealForSchedule } from "../../src/cluster/backup/schedule/install-schedule.ts";
+import { openSecretStore } from "../../src/cluster/secrets/secret-store.ts";
 import { Secret } from "../../src/support/secret.ts";
 import {
   createComputer,

@@ -3,8 +3,8 @@ import { execa } from "execa";
 import { describe, expect, it, vi } from "vitest";
 // First, because it replaces modules.
 import { prepare } from "../fixtures/loopback-cluster.ts";
-import { requireInfrastructure } from "../../src/cluster/context/infrastructure.ts";
-import { openSecretStore } from "../../src/cluster/context/secret-store.ts";
+import { requireInfrastructure } from "../../src/cluster/hypervisor/infrastructure.ts";
+import { openSecretStore } from "../../src/cluster/secrets/secret-store.ts";
 import { CastleError } from "../../src/support/errors/castle-error.ts";
 import { publishGeneration } from "../../src/cluster/infrastructure/generation.ts";
 import { startNodes } from "../../src/features/maintenance/start-nodes.ts";
@@ -17,7 +17,7 @@ import { castleHome } from "../../src/cluster/infrastructure/home.ts";
 
 vi.mock(import("../../src/features/maintenance/start-nodes.ts"), { spy: true });
 vi.mock(import("../../src/features/reset/down.ts"), { spy: true });
-vi.mock(import("../../src/cluster/context/validate-configs.ts"));
+vi.mock(import("../../src/cluster/config/validate-configs.ts"));
 
 async function generateBundle() {
   const { stdout } = await execa(await part("talosctl"), ["gen", "secrets", "-o", "-"]);

@@ -1,10 +1,10 @@
 import { cp, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { fetchSecrets } from "../../src/cluster/context/current-secrets.ts";
-import { openSecretStore } from "../../src/cluster/context/secret-store.ts";
-import { replaceRecipients } from "../../src/cluster/backup/protection.ts";
-import { assertDurable } from "../../src/features/rotate/durable.ts";
+import { fetchSecrets } from "../../src/cluster/secrets/current-secrets.ts";
+import { openSecretStore } from "../../src/cluster/secrets/secret-store.ts";
+import { replaceRecipients } from "../../src/cluster/backup/take/protection.ts";
+import { assertDurable } from "../../src/cluster/secrets/durable-store.ts";
 import { deriveRecipient, generateKey } from "../../src/clients/secrets/age.ts";
 import { readVersions } from "../../src/clients/secrets/encrypted-file.ts";
 import { formerName } from "../../src/clients/secrets/store.ts";

@@ -1,11 +1,11 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { openBackupStorage } from "../../src/cluster/context/backups.ts";
-import { fetchSecrets } from "../../src/cluster/context/current-secrets.ts";
-import { openSecretStore } from "../../src/cluster/context/secret-store.ts";
+import { openBackupStorage } from "../../src/cluster/backup/open-storage.ts";
+import { fetchSecrets } from "../../src/cluster/secrets/current-secrets.ts";
+import { openSecretStore } from "../../src/cluster/secrets/secret-store.ts";
 import { writeInfisicalSettings } from "../fixtures/infisical-settings.ts";
-import { recordRecipient, resolveRecipients } from "../../src/cluster/context/recipients.ts";
+import { recordRecipient, resolveRecipients } from "../../src/cluster/backup/take/recipients.ts";
 import { deriveRecipient } from "../../src/clients/secrets/age.ts";
 import { readAllSecrets } from "../../src/clients/secrets/store.ts";
 import { importReleasedCli } from "../fixtures/released-castle.ts";

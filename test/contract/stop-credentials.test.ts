@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { z } from "zod";
 // First, because it replaces modules.
 import { prepare } from "../fixtures/loopback-cluster.ts";
-import { CLIENT_ID, CLIENT_SECRET } from "../../src/cluster/context/secret-store.ts";
+import { CLIENT_ID, CLIENT_SECRET } from "../../src/cluster/secrets/secret-store.ts";
 import { castleHome } from "../../src/cluster/infrastructure/home.ts";
 import { talosconfig } from "../fixtures/talos/node.ts";
 

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { applyObjects } from "../../src/clients/kubernetes/apply.ts";
-import { reconcileStorage } from "../../src/features/up/storage.ts";
+import { reconcileStorage } from "../../src/cluster/up/storage.ts";
 import { buildAgent } from "../../src/cluster/volumes/agent-bundle.ts";
 import { buildStorageObjects, NAMESPACE_OBJECT } from "../../src/cluster/volumes/storage-class.ts";
 import {

@@ -1,8 +1,8 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { loadPlatformInputs } from "../../src/cluster/context/platform-inputs.ts";
-import { loadCastle } from "../../src/cluster/context/spec-file.ts";
+import { loadPlatformInputs } from "../../src/cluster/config/platform-inputs.ts";
+import { loadCastle } from "../../src/cluster/config/spec-file.ts";
 import type { CastleRun } from "../../src/cluster/infrastructure/castle-run.ts";
 import { castleHome } from "../../src/cluster/infrastructure/home.ts";
 import { createProxmoxInfrastructure } from "../../src/cluster/infrastructure/proxmox.ts";

@@ -2,8 +2,8 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promis
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { loadCastle } from "../../src/cluster/context/spec-file.ts";
-import { assertConfigsValid } from "../../src/cluster/context/validate-configs.ts";
+import { loadCastle } from "../../src/cluster/config/spec-file.ts";
+import { assertConfigsValid } from "../../src/cluster/config/validate-configs.ts";
 import { changeCastle } from "../../src/cluster/change/change-castle.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { partOrSkip, proxmoxPartsStore } from "../fixtures/parts.ts";

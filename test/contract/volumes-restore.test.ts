@@ -2,13 +2,13 @@ import { dirname, join } from "node:path";
 import { execa } from "execa";
 import { describe, expect, it, vi } from "vitest";
 import { z } from "zod";
-import { createFolderStorage } from "../../src/cluster/backup/files/storage/folder.ts";
-import { verifyVolumes } from "../../src/cluster/backup/verify-volumes.ts";
-import { planOneRestore, restoreAllVolumes } from "../../src/cluster/backup/recovery/restore-volumes.ts";
+import { createFolderStorage } from "../../src/clients/storage/folder.ts";
+import { verifyVolumes } from "../../src/cluster/backup/verify/verify-volumes.ts";
+import { planOneRestore, restoreAllVolumes } from "../../src/cluster/backup/restore/restore-volumes.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { readDisks } from "../../src/cluster/volumes/inventory.ts";
 import { DISK_PATH } from "../../src/manifests/platform/storage/layout.ts";
-import { planRestore } from "../../src/cluster/backup/volumes/restore-plan.ts";
+import { placeVolumes } from "../../src/cluster/backup/restore/place-volumes.ts";
 import { openLocalMover } from "../fixtures/local-mover.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";
 
@@ -69,7 +69,7 @@ describe.skipIf(!canRunLab)("volumes from a real restic repository", { timeout: 
       const disks = await readDisks(api, { ...run, nodes: ["oak"] });
       await restoreAllVolumes(
         { ...run, api, repository, disks, effects: planned, command: "" },
-        planRestore(held, { disks, bindings: [], consumers: [] }, overwrite),
+        placeVolumes(held, { disks, bindings: [], consumers: [] }, overwrite),
       );
     };
     const readState = () => sh("echo $(cat $SHOP/small/rows) */*/*");
@@ -107,7 +107,7 @@ describe.skipIf(!canRunLab)("volumes from a real restic repository", { timeout: 
       const overview = { disks, bindings: [], consumers: [], unreadable: [], claims: [], holds: [] };
       expect(() => held.map((volume) => planOneRestore(overview, volume))).toThrow("shop/large needs");
       const session = { ...run, api, repository, disks, effects, command: "" };
-      await expect(restoreAllVolumes(session, planRestore(held, overview, true))).rejects.toMatchObject({
+      await expect(restoreAllVolumes(session, placeVolumes(held, overview, true))).rejects.toMatchObject({
         code: "volume/disk-full",
       });
       expect(await sh("find . -type f")).toBe("./volumes/shop/large/new");

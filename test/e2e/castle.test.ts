@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
-import { CONTROL_PLANE_COMPONENTS } from "../../src/features/doctor/control-plane-pods.ts";
+import { CONTROL_PLANE_COMPONENTS } from "../../src/cluster/examination/control-plane-pods.ts";
 import { selectLabVersions } from "../../src/lab/host-kernel.ts";
 import { cgroupProcesses } from "../../src/lab/machine/cgroup.ts";
 import { labCgroup } from "../../src/lab/machine/names.ts";

@@ -1,7 +1,7 @@
 import { rm, writeFile } from "node:fs/promises";
 import { z } from "zod";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { queryName } from "../../src/features/doctor/examine/name-query.ts";
+import { queryName } from "../../src/cluster/examination/examine/name-query.ts";
 import { dialLan } from "../../src/lab/lan/dial.ts";
 import { findLabLeftovers } from "../../src/lab/machine/lab-leftovers.ts";
 import { poll } from "../../src/support/poll.ts";

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { lanNamespace } from "../../src/lab/namespaces.ts";
 import { runcRoot } from "../../src/lab/machine/names.ts";
 import type { CastleNode } from "../../src/spec/castle.ts";
-import { parseWithoutFiles } from "../../src/cluster/context/referenced-files.ts";
+import { parseWithoutFiles } from "../../src/cluster/config/referenced-files.ts";
 import { poll } from "../../src/support/poll.ts";
 import { run } from "../../src/support/run.ts";
 import { part } from "../fixtures/parts.ts";

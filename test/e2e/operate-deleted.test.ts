@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { openSecretStore } from "../../src/cluster/context/secret-store.ts";
+import { openSecretStore } from "../../src/cluster/secrets/secret-store.ts";
 import { readCaRotation } from "../../src/cluster/infrastructure/ca-rotation.ts";
 import { known } from "../../src/spec/known.ts";
 import { readCredentials } from "../../src/clients/talos/talosconfig.ts";

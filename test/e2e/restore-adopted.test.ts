@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { parseDocument } from "yaml";
 import { documents } from "../../src/cli/documents.ts";
-import { changePlan } from "../../src/cluster/change/documents.ts";
+import { changePlan } from "../../src/cluster/plan/documents.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { HandMadeCluster, MACHINES } from "./adopt/hand-made-cluster.ts";
 import { CastleCommand, EVENTUALLY } from "./castle-command.ts";

@@ -1,7 +1,7 @@
 import { onTestFinished, vi } from "vitest";
 import { openStoredBackup } from "../../src/cluster/backup/files/rotated-secrets.ts";
-import { findBackup, readBackup } from "../../src/cluster/context/backups.ts";
-import { loadUserIdentity } from "../../src/cluster/context/secret-store.ts";
+import { findBackup, readBackup } from "../../src/cluster/backup/find-backups.ts";
+import { loadUserIdentity } from "../../src/cluster/secrets/secret-store.ts";
 import { planTwin, type Twin, withTwin } from "../../src/features/rehearsal/twin.ts";
 import type { CastleCommand } from "./castle-command.ts";
 import { loadContext } from "./next-patch.ts";

@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { openParts } from "../../src/cluster/context/parts.ts";
+import { openParts } from "../../src/cluster/tools/parts.ts";
 import { run } from "../../src/support/run.ts";
 import { type Guest, startGuest } from "../fixtures/guest/guest.ts";
 import { installCastle } from "../fixtures/guest/install-castle.ts";

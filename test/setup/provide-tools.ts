@@ -1,10 +1,10 @@
 import { delimiter, dirname, isAbsolute } from "node:path";
 import type { HostContext } from "../../src/cluster/context/context.ts";
-import { assertRoot } from "../../src/cluster/context/lab.ts";
-import { goCacheOptions, planRequiredParts } from "../../src/cluster/context/parts.ts";
-import { assertNoProblems, checkKernel, collectProblems } from "../../src/cluster/context/preflight.ts";
-import { ensureTerraform } from "../../src/cluster/context/prerequisites.ts";
-import { findTerraform } from "../../src/cluster/context/programs.ts";
+import { assertRoot } from "../../src/cluster/hypervisor/lab.ts";
+import { goCacheOptions, planRequiredParts } from "../../src/cluster/tools/parts.ts";
+import { assertNoProblems, checkKernel, collectProblems } from "../../src/cluster/hypervisor/preflight.ts";
+import { ensureTerraform } from "../../src/cluster/hypervisor/prerequisites.ts";
+import { findTerraform } from "../../src/cluster/tools/programs.ts";
 import { applyPlan } from "../../src/parts/builder.ts";
 import {
   buildTools,

@@ -10,10 +10,11 @@ import {
   removeBackup,
   writeProof,
 } from "../../src/cluster/backup/files/stored-backups.ts";
-import { listWithinTimeout, openBackupStorage, summarizeBackups } from "../../src/cluster/context/backups.ts";
-import { loadUserIdentity } from "../../src/cluster/context/secret-store.ts";
+import { listWithinTimeout, summarizeBackups } from "../../src/cluster/backup/find-backups.ts";
+import { openBackupStorage } from "../../src/cluster/backup/open-storage.ts";
+import { loadUserIdentity } from "../../src/cluster/secrets/secret-store.ts";
 import { isVerified, verifyBackup } from "../../src/features/backup/verify/verify-backup.ts";
-import { judgeHealth } from "../../src/features/doctor/health.ts";
+import { judgeHealth } from "../../src/cluster/examination/health.ts";
 import { OWN_ORIGIN, onDay, openCheckout } from "../fixtures/checked-out-cluster.ts";
 import { castle } from "../fixtures/cli-context.ts";
 import { healthyExamination } from "../fixtures/examination/healthy.ts";

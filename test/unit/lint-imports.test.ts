@@ -7,10 +7,12 @@ const { checkImport, ORDER } = await import(join(root, "scripts/lint-imports.js"
 
 it.each([
   ["manifests/platform/component.ts", "parts/part.ts", "comes before it"],
-  ["features/up/up.ts", "features/restore/run-restore.ts", "comes before it"],
-  ["cluster/change/guards.ts", "features/doctor/health.ts", "comes before it"],
-  ["cluster/infrastructure/home.ts", "cluster/context/lab.ts", "comes before it"],
-  ["features/up/up.ts", "clients/machines/proxmox/terraform.ts", "use MachineProvider"],
+  ["features/up/run-up.ts", "features/restore/run-restore.ts", "comes before it"],
+  ["cluster/change/guards.ts", "cluster/examination/health.ts", "comes before it"],
+  ["cluster/infrastructure/home.ts", "cluster/hypervisor/lab.ts", "comes before it"],
+  ["cluster/backup/files/archive.ts", "cluster/backup/take/take-backup.ts", "comes before it"],
+  ["cluster/secrets/secret-store.ts", "cluster/backup/find-backups.ts", "comes before it"],
+  ["features/up/run-up.ts", "clients/machines/proxmox/terraform.ts", "use MachineProvider"],
   ["clients/machines/plan.ts", "clients/machines/proxmox/terraform.ts", "use MachineProvider"],
   ["cli/commands/down.run.ts", "cluster/change/run-change.ts", "in its feature"],
   ["cli/commands/plan.run.ts", "cluster/change/change-castle.ts", "in its feature"],
@@ -22,10 +24,11 @@ it.each([
 });
 
 it.each([
-  ["features/restore/run-restore.ts", "features/up/up.ts"],
+  ["features/restore/run-restore.ts", "features/up/run-up.ts"],
   ["features/reset/run-down.ts", "cluster/change/run-change.ts"],
-  ["features/up/up.ts", "cluster/backup/files/archive.ts"],
+  ["features/up/run-up.ts", "cluster/backup/files/archive.ts"],
   ["clients/machines/providers.ts", "clients/machines/proxmox/provider.ts"],
+  ["cluster/secrets/secret-history.ts", "cluster/backup/location/folder.ts"],
   ["spec/resolve.ts", "support/versions.ts"],
 ])("the linter allows %s to import %s", (file, target) => {
   expect(checkImport(`src/${file}`, `src/${target}`)).toBeUndefined();

@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { diagnose } from "../../src/features/doctor/diagnose.ts";
+import { diagnose } from "../../src/cluster/examination/diagnose.ts";
 import { readPath } from "../../src/manifests/read/repository/read.ts";
 import { readPage } from "../fixtures/manual.ts";
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { listResources } from "../../src/clients/machines/proxmox/list-resources.ts";
 import { ProxmoxClient } from "../../src/clients/machines/proxmox/proxmox-client.ts";
-import { parseSpecFile } from "../../src/cluster/context/spec-file.ts";
+import { parseSpecFile } from "../../src/cluster/config/spec-file.ts";
 import { formatTestSpec } from "../../src/features/selftest/test-spec.ts";
 import { known } from "../../src/spec/known.ts";
 import { CastleError } from "../../src/support/errors/castle-error.ts";

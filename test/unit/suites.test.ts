@@ -59,7 +59,7 @@ it.each([
   [["README.md", "src/support/poll.ts"], ""],
   [["src/cluster/backup/files/retention.ts"], "simulation data"],
   [["src/cluster/backup/files/retention.test.ts"], ""],
-  [["src/clients/machines/deleted.ts", "src/features/doctor/health.ts"], "contracts simulation home"],
+  [["src/clients/machines/deleted.ts", "src/cluster/examination/health.ts"], "contracts simulation home"],
   [["test/journeys/nodes/scale.test.ts"], "nodes"],
   [["docs/tutorials/lab.md", "docs/tasks/backup.md"], "tutorials"],
 ])("changes to %j select the parts '%s'", (changed, names) => {

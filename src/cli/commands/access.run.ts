@@ -1,5 +1,5 @@
-import { prepareAccessFile } from "../../cluster/context/access.ts";
-import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { prepareAccessFile } from "../../cluster/secrets/access.ts";
+import { loadCastle } from "../../cluster/config/spec-file.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { AccessRequest } from "../../features/access/issue-access.ts";
 import type { Context } from "../context.ts";

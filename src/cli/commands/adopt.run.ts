@@ -1,5 +1,5 @@
 import { dirname, join } from "node:path";
-import { formatRecoveryList } from "../../cluster/context/recovery-list.ts";
+import { formatRecoveryList } from "../../cluster/backup/take/recovery-list.ts";
 import { listAdopted } from "../../spec/adoption.ts";
 import { createResult } from "../create-result.ts";
 import { createCommand, type ResultOf } from "../output.ts";

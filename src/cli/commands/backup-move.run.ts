@@ -1,5 +1,5 @@
-import { describeUsualPlace } from "../../cluster/context/backup-folder.ts";
-import { moveBackups } from "../../cluster/context/move-backups.ts";
+import { describeUsualPlace } from "../../cluster/backup/location/folder.ts";
+import { moveBackups } from "../../cluster/backup/location/move-backups.ts";
 import { createClusterCommand } from "../cluster-command.ts";
 import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";

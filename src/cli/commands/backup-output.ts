@@ -10,7 +10,7 @@ import type { BackupVolumes } from "../../cluster/backup/files/contents.ts";
 import { describeSize, type StoredCopy } from "../../cluster/backup/files/copies.ts";
 import { describeDrill, type StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
 import { describeMissing, summarizeVolumes } from "../../cluster/backup/volumes/write-backup.ts";
-import { describeDatabases } from "../../cluster/backup/verify-databases.ts";
+import { describeDatabases } from "../../cluster/backup/verify/verify-databases.ts";
 import { quoteFileName } from "../../support/quote.ts";
 import { formatTable } from "../table.ts";
 

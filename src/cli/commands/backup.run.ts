@@ -2,8 +2,8 @@ import { listClaims } from "../../cluster/backup/files/claims.ts";
 import { findLevel } from "../../cluster/backup/files/stored-backups.ts";
 import { summarizeVolumes } from "../../cluster/backup/volumes/write-backup.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { offerBackupMove } from "../../cluster/context/move-backups.ts";
-import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { offerBackupMove } from "../../cluster/backup/location/move-backups.ts";
+import { loadCastle } from "../../cluster/config/spec-file.ts";
 import {
   backUp,
   previewBackup,
@@ -11,7 +11,7 @@ import {
   verifyStoredBackup,
 } from "../../features/backup/backup.ts";
 import { listBackups } from "../../features/backup/list-backups.ts";
-import type { BackupOptions } from "../../cluster/change/take-backup.ts";
+import type { BackupOptions } from "../../cluster/backup/take/take-backup.ts";
 import { isVerified, type Verification } from "../../features/backup/verify/verify-backup.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";

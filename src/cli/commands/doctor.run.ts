@@ -1,4 +1,4 @@
-import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { loadCastle } from "../../cluster/config/spec-file.ts";
 import { diagnoseCluster, diagnosePaths, type Findings } from "../../features/doctor/diagnose-sources.ts";
 import { diagnoseCastle } from "../../features/health/diagnose-castle.ts";
 import { approveReportFile, writeReport } from "../../features/report/write-report.ts";

@@ -1,4 +1,4 @@
-import { offerBackupMove } from "../../cluster/context/move-backups.ts";
+import { offerBackupMove } from "../../cluster/backup/location/move-backups.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
 import { listPhysical } from "../../spec/metal.ts";

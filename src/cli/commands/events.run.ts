@@ -1,4 +1,4 @@
-import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { loadCastle } from "../../cluster/config/spec-file.ts";
 import { createResult } from "../create-result.ts";
 import { assertNoJsonWithFollow, createCommand } from "../output.ts";
 import { type PastEvents, runEvents } from "../../features/status/run-events.ts";

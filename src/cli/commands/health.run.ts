@@ -1,13 +1,13 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { loadCastle } from "../../cluster/context/spec-file.ts";
-import { type Health, MAINTENANCE_CHECK } from "../../features/doctor/health.ts";
+import { loadCastle } from "../../cluster/config/spec-file.ts";
+import { type Health, MAINTENANCE_CHECK } from "../../cluster/examination/health.ts";
 import { checkHealth, runChecks } from "../../features/health/check-health.ts";
 import type { Finding } from "../../manifests/read/finding.ts";
 import type { Context } from "../context.ts";
 import { createResult } from "../create-result.ts";
 import { assertNoJsonWithFollow, createCommand, formatWarnings, type PrintedResult } from "../output.ts";
 import type { HealthFlags } from "./health.ts";
-import type { CheckResult } from "../../features/doctor/documents.ts";
+import type { CheckResult } from "../../cluster/examination/documents.ts";
 
 /** Milliseconds between two examinations of `--watch`. */
 const WATCH_INTERVAL_MS = 3_000;

@@ -1,7 +1,7 @@
 import type { Reviewed } from "../../cluster/change/change.ts";
-import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { loadCastle } from "../../cluster/config/spec-file.ts";
 import { listDeletedDisks, nameVolume } from "../../cluster/infrastructure/effects.ts";
-import type { NodeChangePlan } from "../../cluster/change/node-change-plan.ts";
+import type { NodeChangePlan } from "../../cluster/plan/node-change-plan.ts";
 import { formatQuorum } from "../../cluster/infrastructure/quorum/quorum-status.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { formatElapsed } from "../../support/format.ts";

@@ -1,5 +1,5 @@
-import { withKubernetesApi } from "../../cluster/context/access.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { withKubernetesApi } from "../../cluster/secrets/access.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { findUrl } from "../../features/apps/find-url.ts";
 import { forwardGrafana } from "../../features/apps/forward-grafana.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";

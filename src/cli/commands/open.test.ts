@@ -9,8 +9,8 @@ import { parseDocument } from "yaml";
 import { castle, fakeTerminal } from "../../../test/fixtures/cli-context.ts";
 import { PROXMOX_SPEC } from "../../../test/fixtures/proxmox-spec.ts";
 import { StubApi } from "../../../test/fixtures/stub-api.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
-import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
+import { loadCastle } from "../../cluster/config/spec-file.ts";
 import { API_PORT } from "../../spec/control-planes.ts";
 import { Secret } from "../../support/secret.ts";
 

@@ -1,4 +1,4 @@
-import type { PartsFlags } from "../../cluster/context/parts.ts";
+import type { PartsFlags } from "../../features/parts/select-parts.ts";
 import {
   type BuildOptions,
   buildParts,

@@ -1,13 +1,13 @@
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { formatShownPlan } from "../../cluster/infrastructure/effects.ts";
-import type { CastlePlan } from "../../features/up/plan.ts";
+import type { CastlePlan } from "../../cluster/up/plan.ts";
 import { describeChange, type PlanSummary, type ResourceChange } from "../../clients/machines/plan.ts";
 import { getLab } from "../../spec/lab.ts";
 import { createResult } from "../create-result.ts";
 import type { BudgetFlags } from "../flags.ts";
 import { formatWarnings, type ResultOf } from "../output.ts";
 import { runPlan } from "../../features/up/run-plan.ts";
-import type { NodePlan } from "../../features/up/documents.ts";
+import type { NodePlan } from "../../cluster/up/documents.ts";
 import type { PlanFlags } from "./plan.ts";
 import type { PlatformPlan } from "../../cluster/platform/gitops/documents.ts";
 import { createClusterCommand } from "../cluster-command.ts";

@@ -6,7 +6,7 @@ import { formatEmptyClaims } from "../../features/restore/empty-claims.ts";
 import { type RestoreRequest, restoreConfig, runRestore } from "../../features/restore/run-restore.ts";
 import type { VolumesToRestore } from "../../features/restore/restore-disks.ts";
 import { formatElapsed } from "../../support/format.ts";
-import type { VolumeRestore } from "../../cluster/backup/volumes/restore-plan.ts";
+import type { VolumeRestore } from "../../cluster/backup/restore/place-volumes.ts";
 import { createResult } from "../create-result.ts";
 import type { OutputFlags } from "../flags.ts";
 import { collectWarnings } from "../../support/journal/warnings.ts";

@@ -1,4 +1,4 @@
-import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { loadCastle } from "../../cluster/config/spec-file.ts";
 import { findRotation } from "../../features/rotate/rotations.ts";
 import { createResult } from "../create-result.ts";
 import { createCommand } from "../output.ts";

@@ -1,6 +1,6 @@
 import { basename } from "node:path";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { readBareSpec } from "../../cluster/context/spec-file.ts";
+import { readBareSpec } from "../../cluster/config/spec-file.ts";
 import {
   listHistory,
   recoverStore,

@@ -5,7 +5,7 @@ import { formatWarnings } from "../output.ts";
 import { formatTable } from "../table.ts";
 import { runsServices } from "../../clients/talos/stage.ts";
 import { runStatus } from "../../features/status/run-status.ts";
-import type { CastleStatus } from "../../features/status/documents.ts";
+import type { CastleStatus } from "../../cluster/examination/status/documents.ts";
 import type { PlatformStatus } from "../../cluster/platform/documents.ts";
 
 export const showStatus = createClusterCommand(async (context) => {

@@ -4,7 +4,7 @@ import { fakeCastles } from "../../../test/fixtures/talos/fake-castle.ts";
 import { HealthyNodes } from "../../../test/fixtures/talos/healthy-nodes.ts";
 import { composeDashboard } from "../../features/dashboard/compose.ts";
 import { NO_READINGS } from "../../features/dashboard/readings.ts";
-import { readCastleStatus } from "../../features/status/status.ts";
+import { readCastleStatus } from "../../cluster/examination/status/status.ts";
 import type { MachinePower } from "../../clients/machines/provider.ts";
 import { statusText } from "./status.run.ts";
 

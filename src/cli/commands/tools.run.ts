@@ -1,7 +1,7 @@
 import { constants } from "node:os";
 import { execa } from "execa";
-import { prepareAccessFile } from "../../cluster/context/access.ts";
-import { findKubectl, findTalosctl } from "../../cluster/context/programs.ts";
+import { prepareAccessFile } from "../../cluster/secrets/access.ts";
+import { findKubectl, findTalosctl } from "../../cluster/tools/programs.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { resolveNodeName } from "../../spec/node-names.ts";

@@ -6,8 +6,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { fakeTerminal } from "../../../test/fixtures/cli-context.ts";
 import { PROXMOX_SPEC } from "../../../test/fixtures/proxmox-spec.ts";
 import { StubApi } from "../../../test/fixtures/stub-api.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
-import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
+import { loadCastle } from "../../cluster/config/spec-file.ts";
 
 test("castle kubectl passes flags that castle also has, and returns the exit code", async () => {
   const cwd = await mkdtemp(join(tmpdir(), "castle-tools-"));

@@ -1,11 +1,12 @@
-import { offerBackupMove } from "../../cluster/context/move-backups.ts";
-import { formatRecoveryList } from "../../cluster/context/recovery-list.ts";
+import { offerBackupMove } from "../../cluster/backup/location/move-backups.ts";
+import { formatRecoveryList } from "../../cluster/backup/take/recovery-list.ts";
 import { ingressAddress } from "../../manifests/platform/pool.ts";
 import { apiAddress } from "../../spec/control-planes.ts";
 import { formatElapsed } from "../../support/format.ts";
 import { createResult } from "../create-result.ts";
 import { formatWarnings, type ResultOf } from "../output.ts";
-import { type CreatedCastle, runUp } from "../../features/up/run-up.ts";
+import type { CreatedCastle } from "../../cluster/up/change-with-up.ts";
+import { runUp } from "../../features/up/run-up.ts";
 import type { Castle } from "../../spec/castle.ts";
 import type { UpFlags } from "./up.ts";
 import { createClusterCommand } from "../cluster-command.ts";

@@ -1,5 +1,5 @@
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { loadCastle } from "../../cluster/config/spec-file.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { describeCoverage } from "../../features/rehearsal/rehearse.ts";
 import { withVersions } from "../../spec/versions.ts";

@@ -1,4 +1,4 @@
-import { loadCastle, readSiteFile } from "../../cluster/context/spec-file.ts";
+import { loadCastle, readSiteFile } from "../../cluster/config/spec-file.ts";
 import { validateCastle } from "../../features/init/validate.ts";
 import { apiAddress } from "../../spec/control-planes.ts";
 import { BUILT_IN_POOLS } from "../../spec/edit/pool-section.ts";

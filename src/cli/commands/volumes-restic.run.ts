@@ -1,4 +1,4 @@
-import { findRestic } from "../../cluster/context/programs.ts";
+import { findRestic } from "../../cluster/tools/programs.ts";
 import { withResticEnvironment } from "../../features/volumes/restic-environment.ts";
 import type { FileFlags } from "../flags.ts";
 import { createClusterCommand } from "../cluster-command.ts";

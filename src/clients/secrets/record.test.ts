@@ -3,7 +3,7 @@ import { beforeEach, expect, it } from "vitest";
 import { z } from "zod";
 import { createComputer, createRoot, FIRST, key, locate } from "../../../test/fixtures/checkouts.ts";
 import { castle } from "../../../test/fixtures/cli-context.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { homeOf } from "../../cluster/infrastructure/home.ts";
 import { assertNoCaRotation } from "../../cluster/infrastructure/ca-rotation.ts";
 import { EMPTY_LEDGER, readLedger } from "../../cluster/infrastructure/ledger/ledger.ts";
@@ -14,8 +14,8 @@ import {
   readProtection,
   readSavedProtection,
   SCHEDULE_SECRET,
-} from "../../cluster/backup/protection.ts";
-import { listAwaitedClaims } from "../../cluster/backup/recovery/saved-claims.ts";
+} from "../../cluster/backup/take/protection.ts";
+import { listAwaitedClaims } from "../../cluster/backup/restore/saved-claims.ts";
 import { ensureGitAccess, readGitAccess } from "../../cluster/platform/gitops/git-access.ts";
 import { readSavedMarks } from "../../features/adopt/saved-marks.ts";
 import { Secret } from "../../support/secret.ts";

@@ -4,7 +4,7 @@ import { createComputer, createRoot, FIRST } from "../../../test/fixtures/checko
 import { memoryStore } from "../../../test/fixtures/memory-store.ts";
 import { partial } from "../../../test/fixtures/partial.ts";
 import { parseCastle, PROXMOX_SPEC } from "../../../test/fixtures/proxmox-spec.ts";
-import { saveVolumesBeforeWipe } from "../../cluster/backup/recovery/external-volumes.ts";
+import { saveVolumesBeforeWipe } from "../../cluster/backup/restore/external-volumes.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { Secret } from "../../support/secret.ts";
 import { findPredecessors, type InheritanceQuery } from "../machines/proxmox/inheritance/records.ts";

@@ -8,7 +8,7 @@ import {
   isDestructive,
   needsWarning,
 } from "../infrastructure/effects.ts";
-import type { ChangeReview } from "./review.ts";
+import type { ChangeReview } from "../plan/change-review.ts";
 import type { Confirm } from "../infrastructure/castle-run.ts";
 
 /** Returns a function that stops at a refusal, and asks for what the user has not agreed to yet. */

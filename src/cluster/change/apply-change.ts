@@ -1,22 +1,27 @@
 import { readGivenKeys } from "../../clients/secrets/own-keys.ts";
 import type { CastleContext } from "../context/context.ts";
-import { findTalosctl } from "../context/programs.ts";
+import { findTalosctl } from "../tools/programs.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { type Effect, hasEffect, isDestructive, selectAffected } from "../infrastructure/effects.ts";
 import { saveOwnKeys } from "../platform/sops-secret.ts";
 import { type createAgreement, subtractEffects } from "./agreement.ts";
-import { noteRestores } from "./backup-copies.ts";
-import { checkScheduleAccess, confirmScheduleEarly, updateScheduleAfter } from "./backup-schedule.ts";
-import type { ChangePlan } from "./change-plan.ts";
+import { noteRestores } from "../backup/restore/backup-copies.ts";
+import {
+  checkScheduleAccess,
+  confirmScheduleEarly,
+  updateScheduleAfter,
+} from "../backup/schedule/update-schedule.ts";
+import type { ChangePlan } from "../plan/change-plan.ts";
 import type { Change, Reviewed } from "./change.ts";
-import { assertClaimsRestored, createRecovery } from "./claim-recovery.ts";
-import { type ChangeReview, reviewPlan } from "./review.ts";
-import { createSaves } from "./run-saves.ts";
+import { assertClaimsRestored, createRecovery } from "../backup/restore/claim-recovery.ts";
+import type { ChangeReview } from "../plan/change-review.ts";
+import { reviewPlan } from "./review.ts";
+import { createSaves } from "../backup/save/run-saves.ts";
 import { withSavedSecrets } from "./secrets.ts";
 import { trySuccessors } from "./successors.ts";
 import { saveLiteralsBeforeLoss } from "./values.ts";
 import { CONFIGURING, openVersionGuard } from "./version-guard.ts";
-import { recordStop, recordVolumes, recordWipe } from "./volume-record.ts";
+import { recordStop, recordVolumes, recordWipe } from "../backup/loss/volume-record.ts";
 
 type Agreed<P> = Reviewed<P> &
   Awaited<ReturnType<typeof prepareChange>> & { readonly ask: ReturnType<typeof createAgreement> };

@@ -1,28 +1,28 @@
 import type { CastleContext } from "../context/context.ts";
-import { findInfrastructure, requireInfrastructure } from "../context/infrastructure.ts";
-import { openLab } from "../context/lab.ts";
+import { findInfrastructure, requireInfrastructure } from "../hypervisor/infrastructure.ts";
+import { openLab } from "../hypervisor/lab.ts";
 import {
   openCastleParts,
   provideManifests,
   provideMoverImages,
   provideProgram,
   provideVmImages,
-} from "../context/parts.ts";
+} from "../tools/parts.ts";
 import {
   createImageSources,
   loadPlatformInputs,
   resolveCastleImages,
   resolveLabPlatformParts,
-} from "../context/platform-inputs.ts";
+} from "../config/platform-inputs.ts";
 import {
   findHelm,
   deferTalosctl,
   findTerraform,
   needsTerraform,
   writeTerraformConfig,
-} from "../context/programs.ts";
-import { openSecretStore } from "../context/secret-store.ts";
-import { assertConfigsValid } from "../context/validate-configs.ts";
+} from "../tools/programs.ts";
+import { openSecretStore } from "../secrets/secret-store.ts";
+import { assertConfigsValid } from "../config/validate-configs.ts";
 import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import { hasKvm } from "../../lab/machine/qemu/host.ts";
 import { castleHome, type CastleHome, homeOf, withScratchHome } from "../infrastructure/home.ts";

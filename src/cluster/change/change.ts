@@ -1,11 +1,11 @@
 import type { Versions } from "../../spec/versions.ts";
 import type { CastleError } from "../../support/errors/castle-error.ts";
-import type { RecoveryRun } from "../backup/recovery/recovery-run.ts";
+import type { RecoveryRun } from "../backup/restore/recovery-run.ts";
 import type { Confirm } from "../infrastructure/castle-run.ts";
 import type { Effect } from "../infrastructure/effects.ts";
 import type { OpenedRun, Urgency } from "./change-castle.ts";
-import type { ChangePlan } from "./change-plan.ts";
-import type { ChangeReview } from "./review.ts";
+import type { ChangePlan } from "../plan/change-plan.ts";
+import type { ChangeReview } from "../plan/change-review.ts";
 import type { SecretNeeds } from "./secrets.ts";
 
 /** What the user has asked for. */

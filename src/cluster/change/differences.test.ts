@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
-import { listCreations } from "../../features/up/effects.ts";
+import { listCreations } from "../up/effects.ts";
 import { parseOrThrow } from "../../spec/edit/spec-edit.ts";
 import { findDifferences } from "./differences.ts";
 

@@ -7,7 +7,7 @@ import { withClusterAccess } from "../infrastructure/cluster-access.ts";
 import { askProviders } from "../infrastructure/providers.ts";
 import { groupByText, listNodeDifferences } from "../node/node-differences.ts";
 import { runForCastle } from "../node/spec-edit.ts";
-import type { ChangePlan } from "./change-plan.ts";
+import type { ChangePlan } from "../plan/change-plan.ts";
 import { getNodeConfig } from "../node/identity.ts";
 import { listAdopted, withNewMachines } from "../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";

@@ -1,4 +1,4 @@
-import { collectProblems } from "../context/preflight.ts";
+import { collectProblems } from "../hypervisor/preflight.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { assertDrainable } from "../node/drain/drain-guard.ts";
@@ -28,9 +28,9 @@ import { assertNoMaintenance, findMaintenance } from "../infrastructure/maintena
 import { askProviders } from "../infrastructure/providers.ts";
 import { assertVotesAllowed, planVotes } from "../node/votes.ts";
 import { assertFolderReplaceable } from "../platform/gitops/plan.ts";
-import type { ChangePlan } from "./change-plan.ts";
+import type { ChangePlan } from "../plan/change-plan.ts";
 import { assertEffectsAllowed } from "./hypervisor-guards.ts";
-import { assertRecordsIntact } from "./intact-records.ts";
+import { assertRecordsIntact } from "../backup/loss/intact-records.ts";
 import { assertVotersKnown } from "../node/etcd-voters.ts";
 import {
   assertClusterMatches,

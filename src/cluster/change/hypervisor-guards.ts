@@ -2,7 +2,7 @@ import { isFailure } from "../../support/errors/failure.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { type EffectKind, hasEffect, selectAffected } from "../infrastructure/effects.ts";
 import { askProviders } from "../infrastructure/providers.ts";
-import type { ChangePlan } from "./change-plan.ts";
+import type { ChangePlan } from "../plan/change-plan.ts";
 
 /** Before a plan is made: waits until the hypervisor's machines stay as they are. @throws CastleError infra/no-quorum */
 export async function waitForHypervisor(run: CastleRun): Promise<void> {

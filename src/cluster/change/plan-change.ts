@@ -1,9 +1,9 @@
 import type { CastleContext } from "../context/context.ts";
-import { assertSecretsCurrent } from "../context/current-secrets.ts";
-import { labNotRunningError } from "../context/lab.ts";
+import { assertSecretsCurrent } from "../secrets/current-secrets.ts";
+import { labNotRunningError } from "../hypervisor/lab.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { hasEffect } from "../infrastructure/effects.ts";
-import type { ChangePlan } from "./change-plan.ts";
+import type { ChangePlan } from "../plan/change-plan.ts";
 import type { Change, Reviewed } from "./change.ts";
 import { assertPlannable } from "./guards.ts";
 import { waitForHypervisor } from "./hypervisor-guards.ts";

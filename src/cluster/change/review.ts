@@ -1,27 +1,19 @@
 import { isDeepStrictEqual } from "node:util";
 import type { CastleContext } from "../context/context.ts";
-import { collectProblems } from "../context/preflight.ts";
-import type { CastleError } from "../../support/errors/castle-error.ts";
+import { collectProblems } from "../hypervisor/preflight.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
-import { describeEffects, type Effect, findRestore, type ShownPlan } from "../infrastructure/effects.ts";
+import { describeEffects, type Effect, findRestore } from "../infrastructure/effects.ts";
 import { runForCastle } from "../node/spec-edit.ts";
-import type { ChangePlan } from "./change-plan.ts";
+import type { ChangePlan } from "../plan/change-plan.ts";
 import { findDifferences } from "./differences.ts";
 import { findRefusals } from "./guards.ts";
-import { findLosses, type Losses } from "./losses.ts";
-import { assertBackupsListable } from "./lost-disks.ts";
-import { planRestores } from "./plan-restores.ts";
-import { planSaves } from "./plan-saves.ts";
-import { describeBackupAges } from "./backup-ages.ts";
+import { findLosses, type Losses } from "../backup/loss/losses.ts";
+import { assertBackupsListable } from "../backup/loss/lost-disks.ts";
+import { findReturningClaims } from "../backup/restore/returning-claims.ts";
+import { planSaves } from "../backup/save/plan-saves.ts";
+import { describeBackupAges } from "../backup/loss/backup-ages.ts";
 import { reviewValues } from "./values.ts";
-
-export interface ChangeReview extends ShownPlan {
-  readonly refusals: readonly CastleError[];
-  /** The notes on what new nodes or restored volumes would lack. They are shown even if nobody is asked. */
-  readonly differences?: readonly string[];
-  /** What the user can do instead of agreeing. */
-  readonly alternatives?: readonly string[];
-}
+import type { ChangeReview } from "../plan/change-review.ts";
 
 /**
  * Adds what the plan loses, and what the guards refuse. Changes nothing.
@@ -73,7 +65,7 @@ async function reviewData(
 ): Promise<ChangeReview & { readonly losses: readonly Effect[] }> {
   const saves = await planSaves(context, run, plan, found);
   const all = [...plan.effects, ...found.effects, ...saves.effects];
-  const restores = await planRestores(context, run, all, found.volumes);
+  const restores = await findReturningClaims(context, run, all, found.volumes);
   const losses = found.effects.filter((one) => one.kind !== "lose-volume" || !saves.safe.includes(one.claim));
   const unsaved = [...plan.effects, ...losses].flatMap((one) =>
     one.kind === "lose-volume" && findRestore(restores.effects, one.claim) === undefined ? one.claim : [],

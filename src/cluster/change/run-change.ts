@@ -1,12 +1,12 @@
 import type { CastleContext } from "../context/context.ts";
-import { fetchSecrets } from "../context/current-secrets.ts";
-import { findInfrastructure } from "../context/infrastructure.ts";
-import { validateConfigsIfPossible } from "../context/validate-configs.ts";
+import { fetchSecrets } from "../secrets/current-secrets.ts";
+import { findInfrastructure } from "../hypervisor/infrastructure.ts";
+import { validateConfigsIfPossible } from "../config/validate-configs.ts";
 import { withScratchLedger } from "../infrastructure/home.ts";
 import { createAgreement } from "./agreement.ts";
 import { applyChange, prepareChange } from "./apply-change.ts";
 import { changeCastle, changeCastleUrgently, inspectCastle, type OpenedRun } from "./change-castle.ts";
-import type { ChangePlan } from "./change-plan.ts";
+import type { ChangePlan } from "../plan/change-plan.ts";
 import type { Change, ChangeFlags, ChangeOutcome, Reviewed } from "./change.ts";
 import { planAndCheck } from "./plan-change.ts";
 import { checkStore } from "./secrets.ts";

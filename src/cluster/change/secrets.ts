@@ -1,12 +1,12 @@
 import type { CastleContext } from "../context/context.ts";
-import { assertSecretsCurrent } from "../context/current-secrets.ts";
-import { openStoreFile } from "../context/secret-store.ts";
+import { assertSecretsCurrent } from "../secrets/current-secrets.ts";
+import { openStoreFile } from "../secrets/secret-store.ts";
 import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { hasEffect } from "../infrastructure/effects.ts";
 import { adoptGeneration, publishGeneration } from "../infrastructure/generation.ts";
 import { isCi } from "../../support/ci.ts";
-import { recordRecipient } from "../context/recipients.ts";
+import { recordRecipient } from "../backup/take/recipients.ts";
 
 /** The errors that an outdated store can cause later, if the nodes were off when it was checked. */
 const SYMPTOMS = new Set([

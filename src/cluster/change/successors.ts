@@ -4,7 +4,7 @@ import { listVirtual } from "../../spec/metal.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { selectAffected } from "../infrastructure/effects.ts";
 import { askProviders } from "../infrastructure/providers.ts";
-import type { ChangePlan } from "./change-plan.ts";
+import type { ChangePlan } from "../plan/change-plan.ts";
 
 /** The nodes whose machines are deleted in order to be created again. A lab accepts every machine. */
 function listRecreated(

@@ -1,5 +1,5 @@
 import type { CastleContext } from "../context/context.ts";
-import { openSecretStore } from "../context/secret-store.ts";
+import { openSecretStore } from "../secrets/secret-store.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { type Effect, type ShownPlan, hasEffect, isDestructive } from "../infrastructure/effects.ts";

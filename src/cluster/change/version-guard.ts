@@ -1,7 +1,7 @@
 import type { CastleContext } from "../context/context.ts";
-import { assertLabVersions } from "../context/lab.ts";
-import { warnOfUntested } from "../context/untested-warning.ts";
-import { validateConfigs } from "../context/validate-configs.ts";
+import { assertLabVersions } from "../hypervisor/lab.ts";
+import { warnOfUntested } from "../config/untested-warning.ts";
+import { validateConfigs } from "../config/validate-configs.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";

@@ -1,11 +1,11 @@
 import { withApi } from "../../clients/kubernetes/api.ts";
 import type { SecretStore } from "../../clients/secrets/store.ts";
 import { UPDATE_HINT } from "../../clients/talos/authorities.ts";
-import { prepareAccessFile } from "../../cluster/context/access.ts";
+import { prepareAccessFile } from "../../cluster/secrets/access.ts";
 import type { CastleContext, HostContext } from "../../cluster/context/context.ts";
-import { checkSecrets } from "../../cluster/context/current-secrets.ts";
-import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { checkSecrets } from "../../cluster/secrets/current-secrets.ts";
+import { requireInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { localKubeconfig } from "../../cluster/infrastructure/client-config.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Secret } from "../../support/secret.ts";

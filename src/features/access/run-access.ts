@@ -1,4 +1,4 @@
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { type AccessRequest, issueAccess, planAccess } from "./issue-access.ts";
 import { runChange } from "../../cluster/change/run-change.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";

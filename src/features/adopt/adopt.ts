@@ -7,8 +7,8 @@ import {
   labFoldersFor,
   resolvePaths,
 } from "../../cluster/context/context.ts";
-import { findTalosctl } from "../../cluster/context/programs.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { findTalosctl } from "../../cluster/tools/programs.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { findLab } from "../../lab/daemon/launch.ts";
@@ -24,7 +24,7 @@ import { type AdoptionDraft, draftAdoption, parseDraft } from "./draft.ts";
 import { downloadSchematic } from "../../clients/talos/image-factory.ts";
 import { readLiveNodes } from "./read-nodes.ts";
 import { type AdoptionReview, reviewAdoption } from "./review.ts";
-import { warnOfUntested } from "../../cluster/context/untested-warning.ts";
+import { warnOfUntested } from "../../cluster/config/untested-warning.ts";
 import { getVersions } from "../../spec/untested.ts";
 import type { ClaimState } from "../../cluster/volumes/documents.ts";
 

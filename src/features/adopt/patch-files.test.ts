@@ -7,7 +7,7 @@ import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { fakeTerminal } from "../../../test/fixtures/cli-context.ts";
-import { parseWithFiles } from "../../cluster/context/referenced-files.ts";
+import { parseWithFiles } from "../../cluster/config/referenced-files.ts";
 import { compareConfigs } from "../../cluster/node/config-diff.ts";
 import type { MachinePatch } from "../../spec/castle.ts";
 import { listFileBytes } from "../../spec/values.ts";

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { isHealthchecks, probePing } from "../../cluster/backup/files/ping.ts";
-import { withKubernetesApi } from "../../cluster/context/access.ts";
+import { withKubernetesApi } from "../../cluster/secrets/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import { runStep } from "../../support/journal/step.ts";

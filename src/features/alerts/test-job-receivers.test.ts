@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import { alertCastle, SCHEDULE } from "../../../test/fixtures/alert-spec.ts";
 import { StubApi } from "../../../test/fixtures/stub-api.ts";
-import { FILES } from "../../cluster/backup/volumes/schedule/settings.ts";
+import { FILES } from "../../cluster/backup/schedule/settings.ts";
 import { testJobReceivers } from "./test-job-receivers.ts";
 
 const RECEIVERS = [

@@ -1,7 +1,7 @@
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
-import { planReceivers } from "../../cluster/backup/install-schedule.ts";
-import { deliveriesShape } from "../../cluster/backup/volumes/schedule/notification.ts";
-import { TEST_RECEIVERS } from "../../cluster/backup/volumes/schedule/settings.ts";
+import { planReceivers } from "../../cluster/backup/schedule/install-schedule.ts";
+import { deliveriesShape } from "../../cluster/backup/schedule/notification.ts";
+import { TEST_RECEIVERS } from "../../cluster/backup/schedule/settings.ts";
 import type { TestResult } from "./documents.ts";
 import { runTestPod } from "./test-pod.ts";
 import type { TestRun } from "./test-receivers.ts";

@@ -2,7 +2,7 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import { refusal, StubApi } from "../../../test/fixtures/stub-api.ts";
 import { fortress } from "../../../test/fixtures/talos/castle.ts";
 import { Secret } from "../../support/secret.ts";
-import { FILES } from "../../cluster/backup/volumes/schedule/settings.ts";
+import { FILES } from "../../cluster/backup/schedule/settings.ts";
 import { testScheduledPing } from "./test-ping.ts";
 
 const settings = {

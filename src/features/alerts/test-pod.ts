@@ -4,13 +4,9 @@ import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { Secrets } from "../../clients/kubernetes/model/core.ts";
 import { hasFinished, listContainerStatuses, type Pod } from "../../clients/kubernetes/model/pod.ts";
 import { find } from "../../clients/kubernetes/model/read.ts";
-import { SCHEDULE_SECRET } from "../../cluster/backup/protection.ts";
-import {
-  FILES,
-  type ScheduleSettings,
-  settingsShape,
-} from "../../cluster/backup/volumes/schedule/settings.ts";
-import { runSchedulePod } from "../../cluster/backup/volumes/schedule/test-pod.ts";
+import { SCHEDULE_SECRET } from "../../cluster/backup/take/protection.ts";
+import { FILES, type ScheduleSettings, settingsShape } from "../../cluster/backup/schedule/settings.ts";
+import { runSchedulePod } from "../../cluster/backup/schedule/test-pod.ts";
 import { STORAGE_NAMESPACE } from "../../manifests/platform/storage/layout.ts";
 import { parseJson } from "../../support/json.ts";
 import type { TestResult } from "./documents.ts";

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import type { HostContext } from "../../cluster/context/context.ts";
-import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { loadCastle } from "../../cluster/config/spec-file.ts";
 import { RESERVED_FOLDERS } from "../../manifests/platform/app-names.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { mapValues } from "../../support/map-values.ts";

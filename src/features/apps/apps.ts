@@ -1,9 +1,9 @@
 import { listApps } from "../../cluster/platform/apps/list-apps.ts";
 import { openLocalUrls } from "./local-urls.ts";
-import { withKubernetesApi } from "../../cluster/context/access.ts";
+import { withKubernetesApi } from "../../cluster/secrets/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { requireInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 
 /** @throws CastleError lifecycle/not-raised, kubernetes/… */
 export async function readApps(context: CastleContext) {

@@ -1,10 +1,10 @@
 import type { ChangeFlags } from "../../cluster/change/change.ts";
-import { withKubernetesApi } from "../../cluster/context/access.ts";
+import { withKubernetesApi } from "../../cluster/secrets/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
+import { requireInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
 import { openCastleManifests } from "../../cluster/context/manifests.ts";
 import { nodeArchitecture } from "../../cluster/context/node-architecture.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { openRegistry } from "../../clients/registry/open-registry.ts";
 import { RegistryClient } from "../../clients/registry/registry-client.ts";
@@ -13,7 +13,7 @@ import { findImagePort, type Image } from "./image.ts";
 import { appsFolder, appsFolderEntry, hasAppsFolder } from "../../manifests/platform/app-names.ts";
 import { createAgreement } from "../../cluster/change/agreement.ts";
 import { recordRun } from "../../cluster/change/record-run.ts";
-import { checkSecrets } from "../../cluster/context/current-secrets.ts";
+import { checkSecrets } from "../../cluster/secrets/current-secrets.ts";
 
 /**
  * Opens the cluster and the repository for a change to one application. It changes no node, and Git orders concurrent

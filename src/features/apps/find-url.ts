@@ -1,5 +1,5 @@
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
+import { requireInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
 import { hasGrafana } from "../../manifests/platform/monitoring/monitoring.ts";
 import { ingressAddress } from "../../manifests/platform/pool.ts";
 import type { Site } from "../../spec/castle.ts";

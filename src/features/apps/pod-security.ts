@@ -1,5 +1,5 @@
 import { parse } from "yaml";
-import { findChartNeeds } from "../doctor/chart-needs.ts";
+import { findChartNeeds } from "../../cluster/examination/chart-needs.ts";
 import { mergePatch, objectPath } from "../../clients/kubernetes/model/kind.ts";
 import { listMetadata } from "../../clients/kubernetes/model/read.ts";
 import { Jobs, WORKLOAD_KINDS } from "../../clients/kubernetes/model/workload.ts";

@@ -1,5 +1,5 @@
-import { diagnoseNamespace } from "../doctor/diagnose-namespace.ts";
-import { POD_SECURITY_FIX } from "../doctor/rules/pod-security.ts";
+import { diagnoseNamespace } from "../../cluster/examination/diagnose-namespace.ts";
+import { POD_SECURITY_FIX } from "../../cluster/examination/rules/pod-security.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { listUnreadyPods } from "../../clients/kubernetes/unready-pods.ts";
 import { readClusterObjects } from "../../cluster/platform/apps/cluster-objects.ts";

@@ -1,7 +1,7 @@
-import { type BackupLocation, findBackup, findBackupFile } from "../../cluster/context/backups.ts";
+import { type BackupLocation, findBackup, findBackupFile } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { previewClaims } from "./preview-claims.ts";
-import { type BackupOptions, planBackup, takeBackup } from "../../cluster/change/take-backup.ts";
+import { type BackupOptions, planBackup, takeBackup } from "../../cluster/backup/take/take-backup.ts";
 import { type PlanDrill, type Verification, verifyBackup } from "./verify/verify-backup.ts";
 
 export interface VerifyOptions {

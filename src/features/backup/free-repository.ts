@@ -1,6 +1,6 @@
 import { statfs } from "node:fs/promises";
 import { hostname } from "node:os";
-import { isFull } from "../../cluster/backup/files/storage/folder.ts";
+import { isFull } from "../../clients/storage/folder.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import { runStep } from "../../support/journal/step.ts";
@@ -11,7 +11,7 @@ import type { Secret } from "../../support/secret.ts";
 import { removeSnapshot, type VolumeRepository } from "../../cluster/backup/volumes/repository.ts";
 import { findUnusedSnapshots, removeLeftovers } from "../../cluster/backup/volumes/repository-upkeep.ts";
 import { readWriters, retryLocked, type Writer } from "../../cluster/backup/volumes/restic-locks.ts";
-import { type LocalRestic, runLocalRestic } from "../../cluster/backup/verify-volumes.ts";
+import { type LocalRestic, runLocalRestic } from "../../cluster/backup/verify/verify-volumes.ts";
 
 interface FreeRun extends LocalRestic, Writer {
   readonly repository: VolumeRepository;

@@ -5,9 +5,9 @@ import { parseBackupName } from "../../cluster/backup/files/file-name.ts";
 import { isSameOrigin } from "../../cluster/backup/files/origin.ts";
 import { planRetention } from "../../cluster/backup/files/retention.ts";
 import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
-import { openBackupStorage, openStorageAt } from "../../cluster/context/backups.ts";
+import { openBackupStorage, openStorageAt } from "../../cluster/backup/open-storage.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
-import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { loadCastle } from "../../cluster/config/spec-file.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { exists } from "../../support/exists.ts";
 

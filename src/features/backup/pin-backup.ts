@@ -1,8 +1,9 @@
 import { completeBackups } from "../../cluster/backup/files/complete-backups.ts";
 import { formatOrigin, readBackups, storeVerified } from "../../cluster/backup/files/stored-backups.ts";
-import { addStoredAccess, type BackupLocation, findBackup } from "../../cluster/context/backups.ts";
+import { addStoredAccess } from "../../cluster/backup/location/access.ts";
+import { type BackupLocation, findBackup } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { loadUserIdentity, openSecretStore } from "../../cluster/context/secret-store.ts";
+import { loadUserIdentity, openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { type BackupClaim, describeOmitted } from "../../cluster/backup/files/claims.ts";
-import { withKubernetesApi } from "../../cluster/context/access.ts";
+import { withKubernetesApi } from "../../cluster/secrets/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";

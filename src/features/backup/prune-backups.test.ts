@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { OWN_ORIGIN, openCheckout } from "../../../test/fixtures/checked-out-cluster.ts";
 import { readBackups, readFileless } from "../../cluster/backup/files/stored-backups.ts";
 import { recordHost } from "../../cluster/backup/volumes/restic-locks.ts";
-import { openBackupStorage } from "../../cluster/context/backups.ts";
+import { openBackupStorage } from "../../cluster/backup/open-storage.ts";
 import { Secret } from "../../support/secret.ts";
 import { pruneBackups, type PruneOptions } from "./prune-backups.ts";
 

@@ -21,16 +21,16 @@ import {
   openWithStore,
 } from "../../cluster/backup/volumes/repository.ts";
 import { readWriters } from "../../cluster/backup/volumes/restic-locks.ts";
-import { listClusterIds } from "../../cluster/change/backup-copies.ts";
-import { addStoredAccess } from "../../cluster/context/backups.ts";
+import { listClusterIds } from "../../cluster/backup/restore/backup-copies.ts";
+import { addStoredAccess } from "../../cluster/backup/location/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { findRestic } from "../../cluster/context/programs.ts";
-import { loadUserIdentity, openSecretStore } from "../../cluster/context/secret-store.ts";
+import { findRestic } from "../../cluster/tools/programs.ts";
+import { loadUserIdentity, openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { known } from "../../spec/known.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { freeRepository } from "./free-repository.ts";
-import { type BackupOptions, openTarget } from "../../cluster/change/take-backup.ts";
+import { type BackupOptions, openTarget } from "../../cluster/backup/take/take-backup.ts";
 
 export interface PruneOptions extends BackupOptions {
   /** NAMESPACE/CLAIM, or CLAIM if that is unique. */

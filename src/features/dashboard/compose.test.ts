@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { healthyExamination } from "../../../test/fixtures/examination/healthy.ts";
 import { listSchemaViolations } from "../../../test/fixtures/schema-violations.ts";
 import { API_VERSION } from "../../cli/documents.ts";
-import { judgeHealth } from "../doctor/health.ts";
+import { judgeHealth } from "../../cluster/examination/health.ts";
 import { parseSpec } from "../../spec/parse.ts";
 import { composeDashboard } from "./compose.ts";
 import { type Failure, type MachineReading, NO_READINGS, type Readings } from "./readings.ts";

@@ -1,11 +1,11 @@
-import { explainByPower } from "../doctor/powered-off.ts";
+import { explainByPower } from "../../cluster/examination/powered-off.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { supportEnd } from "../../spec/support.ts";
 import type { Readings } from "./readings.ts";
 import { isNotCreated, judge } from "./verdict.ts";
 import { DAY_MS } from "../../support/units.ts";
 import type { DashboardDocument, DashboardNode, UnreachableSource, DashboardSite } from "./documents.ts";
-import type { CastleStatus } from "../status/documents.ts";
+import type { CastleStatus } from "../../cluster/examination/status/documents.ts";
 
 const SOURCES = [
   ["spec", "the configuration"],

@@ -6,8 +6,8 @@ import { localKubeconfig } from "../../cluster/infrastructure/client-config.ts";
 import { namespace, port } from "../../manifests/platform/monitoring/names.ts";
 import { isMonitored } from "../../spec/monitoring.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { requireInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { MINUTE_MS } from "../../support/units.ts";
 
 const PROXY = `/api/v1/namespaces/${namespace}/services/prometheus:${port.prometheus}/proxy/api/v1`;

@@ -6,7 +6,7 @@ import { siteTrust } from "../../manifests/platform/site-trust.ts";
 import { createWebEndpoint, type HttpRequester } from "../publish/delivery/site-endpoint.ts";
 import type { Site } from "../../spec/castle.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
+import { requireInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
 import type { SitePage } from "./documents.ts";
 
 /** Enough for a title and a thumbnail. */

@@ -2,7 +2,7 @@ import { readdir, readFile, stat } from "node:fs/promises";
 import { extname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { HostContext } from "../../cluster/context/context.ts";
-import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { loadCastle } from "../../cluster/config/spec-file.ts";
 import { homeOf } from "../../cluster/infrastructure/home.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { observeFacts } from "./observe.ts";
 import { type HealthReading, NO_READINGS } from "./readings.ts";
-import type { CheckResult } from "../doctor/documents.ts";
+import type { CheckResult } from "../../cluster/examination/documents.ts";
 
 const found = { severity: "warning", object: "c-cp-1", message: "89 % of its disk are used" } as const;
 

@@ -1,7 +1,7 @@
 import type { Readings } from "./readings.ts";
 import { type Fact, subjectOf } from "./facts.ts";
 import { lineOf } from "./samples.ts";
-import type { CheckResult } from "../doctor/documents.ts";
+import type { CheckResult } from "../../cluster/examination/documents.ts";
 
 export type Source = Exclude<keyof Readings, "powerSince">;
 

@@ -8,8 +8,8 @@ import type {
   DashboardRun,
   SitePage,
 } from "./documents.ts";
-import type { CastleStatus } from "../status/documents.ts";
-import type { CheckResult } from "../doctor/documents.ts";
+import type { CastleStatus } from "../../cluster/examination/status/documents.ts";
+import type { CheckResult } from "../../cluster/examination/documents.ts";
 
 /** A machine as the hypervisor sees it. */
 export interface MachineReading {

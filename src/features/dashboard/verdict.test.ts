@@ -4,7 +4,7 @@ import { composeDashboard } from "./compose.ts";
 import { NO_READINGS, type Readings } from "./readings.ts";
 import { apiAddress } from "../../spec/control-planes.ts";
 import type { DashboardEvent } from "./documents.ts";
-import type { CastleStatus } from "../status/documents.ts";
+import type { CastleStatus } from "../../cluster/examination/status/documents.ts";
 
 const NOW = new Date("2026-12-21T12:00:40Z");
 const SINCE = "2026-12-21T12:00:00.000Z";

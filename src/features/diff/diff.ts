@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { parse } from "yaml";
 import type { CastleContext, HostContext } from "../../cluster/context/context.ts";
-import { withRenderTools } from "../../cluster/context/render-tools.ts";
+import { withRenderTools } from "../../cluster/tools/render-tools.ts";
 import { acknowledge, readTrailers } from "./acknowledge.ts";
 import { compareTrees } from "./compare.ts";
 import { type Trees, withTrees } from "./trees.ts";
@@ -41,7 +41,7 @@ export async function diffRepository(context: HostContext, base: string | undefi
 }
 
 async function loadRehearsed(context: HostContext, file: string): Promise<CastleContext> {
-  const { loadCastle, readSpecText } = await import("../../cluster/context/spec-file.ts");
+  const { loadCastle, readSpecText } = await import("../../cluster/config/spec-file.ts");
   await readSpecText(
     context,
     file,

@@ -1,9 +1,9 @@
-import { diagnoseAmong, rules } from "../doctor/diagnose.ts";
-import type { Rule } from "../doctor/rule.ts";
+import { diagnoseAmong, rules } from "../../cluster/examination/diagnose.ts";
+import type { Rule } from "../../cluster/examination/rule.ts";
 import type { RuleFinding } from "../../manifests/read/finding.ts";
 import { type Manifest, objectName } from "../../manifests/read/objects/manifest.ts";
 import type { SourceFiles } from "../../manifests/read/repository/source-files.ts";
-import { isIdle } from "../doctor/rules/pod-security.ts";
+import { isIdle } from "../../cluster/examination/rules/pod-security.ts";
 import { isCrd } from "../../manifests/read/schema/definitions.ts";
 import { formatObject, indexObjects } from "./owner.ts";
 import { type RenderedCluster, type RenderedOwner, SECRETS_ONLY } from "./render/rendered.ts";

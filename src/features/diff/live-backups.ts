@@ -7,7 +7,7 @@ import {
   readNewestBackups,
 } from "../../cluster/backup/files/newest-backups.ts";
 import type { BackupPlace } from "../../cluster/backup/files/rotated-secrets.ts";
-import { cacheReads } from "../../cluster/backup/files/storage/listed-files.ts";
+import { cacheReads } from "../../clients/storage/listed-files.ts";
 import { matchesPattern } from "../../support/pattern.ts";
 import type { SurveyedClaim } from "../../cluster/backup/volumes/selection.ts";
 

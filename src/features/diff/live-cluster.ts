@@ -3,18 +3,13 @@ import { basename, dirname, join, resolve } from "node:path";
 import type { z } from "zod";
 import { isSelectable } from "../../cluster/backup/files/origin.ts";
 import type { StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
-import { prepareAccessFile } from "../../cluster/context/access.ts";
-import {
-  addAccess,
-  addStoredAccess,
-  LOOK_DEADLINE_MS,
-  openBackupStorage,
-  openStorageAt,
-  prepareSearch,
-} from "../../cluster/context/backups.ts";
+import { prepareAccessFile } from "../../cluster/secrets/access.ts";
+import { addAccess, addStoredAccess } from "../../cluster/backup/location/access.ts";
+import { LOOK_DEADLINE_MS, openBackupStorage, openStorageAt } from "../../cluster/backup/open-storage.ts";
+import { prepareSearch } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext, HostContext } from "../../cluster/context/context.ts";
-import { listStoreFiles, openSecretStore } from "../../cluster/context/secret-store.ts";
-import { parseSpecFile, readSpecText } from "../../cluster/context/spec-file.ts";
+import { listStoreFiles, openSecretStore } from "../../cluster/secrets/secret-store.ts";
+import { parseSpecFile, readSpecText } from "../../cluster/config/spec-file.ts";
 import type { Trees } from "./trees.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
@@ -24,7 +19,7 @@ import { flattenKubeconfig } from "../../clients/kubernetes/flatten-kubeconfig.t
 import { currentEntries } from "../../clients/kubernetes/kubeconfig.ts";
 import { Secrets } from "../../clients/kubernetes/model/core.ts";
 import { find, list } from "../../clients/kubernetes/model/read.ts";
-import { SCHEDULE_SECRET } from "../../cluster/backup/protection.ts";
+import { SCHEDULE_SECRET } from "../../cluster/backup/take/protection.ts";
 import type { VolumeSelection } from "../../spec/castle.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { exists } from "../../support/exists.ts";
@@ -32,7 +27,7 @@ import { parseJson } from "../../support/json.ts";
 import { openScratch } from "../../support/scratch-folder.ts";
 import { Secret } from "../../support/secret.ts";
 import { type SurveyedClaim, surveyClaims } from "../../cluster/backup/volumes/selection.ts";
-import { FILES, settingsShape } from "../../cluster/backup/volumes/schedule/settings.ts";
+import { FILES, settingsShape } from "../../cluster/backup/schedule/settings.ts";
 import { type ClaimSearch, type LiveBackups, searchBackups } from "./live-backups.ts";
 
 export interface AccessFiles {

@@ -1,8 +1,8 @@
 import { posix } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { HostContext } from "../../cluster/context/context.ts";
-import { deferTalosctl } from "../../cluster/context/programs.ts";
-import { predictEnvironment } from "../../cluster/context/validate-configs.ts";
+import { deferTalosctl } from "../../cluster/tools/programs.ts";
+import { predictEnvironment } from "../../cluster/config/validate-configs.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import { compareConfigs, needsReboot } from "../../cluster/node/config-diff.ts";
 import { detectSopsFormat } from "../../clients/secrets/sops-file.ts";

@@ -4,7 +4,7 @@ import {
   replaceVariables,
   type Variables,
 } from "../../manifests/read/repository/substitute.ts";
-import { ESCAPE_FIX, LITERAL_FIELD } from "../doctor/rules/flux-variable.ts";
+import { ESCAPE_FIX, LITERAL_FIELD } from "../../cluster/examination/rules/flux-variable.ts";
 import { formatObject, identify, indexObjects } from "./owner.ts";
 import { indexOwners, type RenderedCluster, type RenderedOwner } from "./render/rendered.ts";
 import type { Problem } from "./documents.ts";

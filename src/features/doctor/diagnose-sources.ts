@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { withApi } from "../../clients/kubernetes/api.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
-import { withRenderTools } from "../../cluster/context/render-tools.ts";
+import { withRenderTools } from "../../cluster/tools/render-tools.ts";
 import type { RuleFinding } from "../../manifests/read/finding.ts";
 import type { LooseDocument, Manifest } from "../../manifests/read/objects/manifest.ts";
 import { traceToPatches } from "../../manifests/read/repository/origins.ts";
@@ -11,11 +11,11 @@ import { decodeText } from "../../support/decode-text.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { mapLimit } from "../../support/map-limit.ts";
 import { Secret } from "../../support/secret.ts";
-import { diagnose, findUndiagnosed, listBlindSpots } from "./diagnose.ts";
-import type { DoctorInput } from "./rule.ts";
+import { diagnose, findUndiagnosed, listBlindSpots } from "../../cluster/examination/diagnose.ts";
+import type { DoctorInput } from "../../cluster/examination/rule.ts";
 import { createDoctorInput } from "./doctor-input.ts";
-import { examineCluster } from "./examine/examine.ts";
-import type { Undiagnosed } from "./documents.ts";
+import { examineCluster } from "../../cluster/examination/examine/examine.ts";
+import type { Undiagnosed } from "../../cluster/examination/documents.ts";
 
 export interface Findings {
   /** The number of objects read. */

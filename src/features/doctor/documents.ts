@@ -1,7 +1,8 @@
 import { z } from "zod";
 import { claimState } from "../../cluster/volumes/documents.ts";
-import { ruleFinding, finding } from "../../manifests/read/documents.ts";
-import { type Infer, milliseconds } from "../../support/documents.ts";
+import { ruleFinding } from "../../manifests/read/documents.ts";
+import { milliseconds } from "../../support/documents.ts";
+import { checkResult, undiagnosed } from "../../cluster/examination/documents.ts";
 
 export const doctorDocuments = {
   CastleHealth: z
@@ -9,20 +10,7 @@ export const doctorDocuments = {
       castle: z.string(),
       healthy: z.boolean().describe("Nothing found and nothing unknown; otherwise exit code 3"),
       milliseconds,
-      checks: z.array(
-        z.object({
-          id: z.string().describe("Stable"),
-          title: z.string().describe("The condition that is checked"),
-          verdict: z.enum(["healthy", "findings", "unknown"]),
-          findings: z.array(finding),
-          unknown: z.string().optional().describe("Why the result is unknown"),
-          skipped: z
-            .string()
-            .optional()
-            .describe("Why the check does not apply. Its verdict is then healthy"),
-          note: z.string().optional().describe("What the verdict does not cover"),
-        }),
-      ),
+      checks: z.array(checkResult),
       claims: z.array(claimState).optional().describe("The bound claims; absent if they are unknown"),
       warnings: z
         .array(z.object({ message: z.string(), hint: z.string() }))
@@ -33,9 +21,7 @@ export const doctorDocuments = {
     .object({
       objects: z.int().describe("The number of objects and values that were read"),
       diagnoses: z.array(ruleFinding),
-      unknown: z
-        .array(z.object({ disease: z.string(), reason: z.string() }))
-        .describe("What could not be checked, and why; also causes exit code 3"),
+      unknown: z.array(undiagnosed).describe("What could not be checked, and why; also causes exit code 3"),
       blindSpots: z
         .array(z.string())
         .describe("What was not checked, or what backups lack; does not cause exit code 3"),
@@ -45,8 +31,3 @@ export const doctorDocuments = {
     .object({ file: z.string(), hasFailure: z.boolean().describe("A failed command was recorded") })
     .describe("castle doctor --report"),
 };
-
-export type CheckResult = Infer<typeof doctorDocuments.CastleHealth>["checks"][number];
-
-/** A rule that could not be checked, and why. */
-export type Undiagnosed = Infer<typeof doctorDocuments.Diagnoses>["unknown"][number];

@@ -27,10 +27,10 @@ import {
 import { assertNothingUnfinished, trackOperation } from "../../cluster/infrastructure/ledger/unfinished.ts";
 import { readMembers } from "../../cluster/infrastructure/etcd/membership.ts";
 import { omitMissingImages } from "../../cluster/platform/missing-images.ts";
-import { waitUntilWiped, wipeNode } from "../reset/wipe-node.ts";
-import { configureNode } from "../up/configure-node.ts";
+import { waitUntilWiped, wipeNode } from "../../cluster/node/wipe-node.ts";
+import { configureNode } from "../../cluster/up/configure-node.ts";
 import { getNodeConfig, ensureIdentity } from "../../cluster/node/identity.ts";
-import { JoinQueue } from "../up/join-queue.ts";
+import { JoinQueue } from "../../cluster/up/join-queue.ts";
 
 /** Milliseconds for the nodes to learn from discovery that a node is gone. */
 const DISCOVERY_TIMEOUT_MS = 10_000;

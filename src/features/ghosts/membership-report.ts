@@ -23,7 +23,7 @@ import {
 } from "../../cluster/infrastructure/etcd/membership.ts";
 import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { readPowers } from "../../cluster/infrastructure/power-control.ts";
-import type { StatusSources } from "../status/status.ts";
+import type { StatusSources } from "../../cluster/examination/status/status.ts";
 import { type NodeAnswers, queryNode } from "./query-node.ts";
 import { TimeBudget } from "./time-budget.ts";
 

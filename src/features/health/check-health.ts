@@ -1,13 +1,13 @@
-import { updateVolumeRecord } from "../../cluster/change/volume-record.ts";
+import { updateVolumeRecord } from "../../cluster/backup/loss/volume-record.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { warnIfOutdated } from "../../cluster/context/current-secrets.ts";
+import { warnIfOutdated } from "../../cluster/secrets/current-secrets.ts";
 import { describeEndedSupport, findEndedSupport } from "../../spec/support.ts";
-import { findOldVerification } from "../doctor/checks/backup-age.ts";
-import { findLowBackupMemory } from "../doctor/checks/backup-schedule.ts";
-import { runningVersions } from "../doctor/examination.ts";
-import { judgeHealth } from "../doctor/health.ts";
-import { examineCastle, openStatusSources } from "../status/examination.ts";
-import { explainMissingCredentials } from "../status/status.ts";
+import { findOldVerification } from "../../cluster/examination/checks/backup-age.ts";
+import { findLowBackupMemory } from "../../cluster/examination/checks/backup-schedule.ts";
+import { runningVersions } from "../../cluster/examination/examination.ts";
+import { judgeHealth } from "../../cluster/examination/health.ts";
+import { examineCastle, openStatusSources } from "../../cluster/examination/status/examine.ts";
+import { explainMissingCredentials } from "../../cluster/examination/status/status.ts";
 
 type CheckedCastle = Awaited<ReturnType<typeof runChecks>>;
 

@@ -1,15 +1,15 @@
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { warnIfOutdated } from "../../cluster/context/current-secrets.ts";
-import { findOldVerification } from "../doctor/checks/backup-age.ts";
+import { warnIfOutdated } from "../../cluster/secrets/current-secrets.ts";
+import { findOldVerification } from "../../cluster/examination/checks/backup-age.ts";
 import { diagnoseInput, type Findings } from "../doctor/diagnose-sources.ts";
-import { putNetworkFirst } from "../doctor/rules/pod-network.ts";
+import { putNetworkFirst } from "../../cluster/examination/rules/pod-network.ts";
 import { createDoctorInput } from "../doctor/doctor-input.ts";
-import { judgeHealth } from "../doctor/health.ts";
-import { findUnexplained } from "../doctor/unexplained.ts";
+import { judgeHealth } from "../../cluster/examination/health.ts";
+import { findUnexplained } from "../../cluster/examination/unexplained.ts";
 import { diagnoseGhosts } from "../ghosts/ghosts.ts";
 import { scanForGhosts } from "../ghosts/scan.ts";
-import { examineCastle, openStatusSources } from "../status/examination.ts";
-import { explainMissingCredentials } from "../status/status.ts";
+import { examineCastle, openStatusSources } from "../../cluster/examination/status/examine.ts";
+import { explainMissingCredentials } from "../../cluster/examination/status/status.ts";
 
 /** Runs the doctor's rules on the cluster of castle.yaml, and adds its ghosts and its failed health checks. */
 export async function diagnoseCastle(context: CastleContext): Promise<Findings> {

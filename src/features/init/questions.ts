@@ -1,7 +1,7 @@
 /* What `castle init` asks on a terminal. */
 import { splitKeys } from "../../clients/secrets/former-keys.ts";
 import { type HostContext, resolvePaths } from "../../cluster/context/context.ts";
-import { loadUserIdentity } from "../../cluster/context/secret-store.ts";
+import { loadUserIdentity } from "../../cluster/secrets/secret-store.ts";
 import { checkReceiverUrl } from "../../spec/alerts.ts";
 import { JOB_RECEIVERS, type JobReceiverName } from "../../spec/receivers.ts";
 import { type BackupChoices, isRemote } from "../../spec/template.ts";

@@ -3,7 +3,7 @@ import {
   assertVersionsUsable,
   validateBackupLocation,
   validateConfigsIfPossible,
-} from "../../cluster/context/validate-configs.ts";
+} from "../../cluster/config/validate-configs.ts";
 import { assertValuesSet } from "../../spec/locked-files.ts";
 import { warnings } from "../../spec/warnings.ts";
 

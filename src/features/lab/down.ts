@@ -1,5 +1,5 @@
 import type { HostContext } from "../../cluster/context/context.ts";
-import { assertRoot, labExists, listMachinesOnDisk } from "../../cluster/context/lab.ts";
+import { assertRoot, labExists, listMachinesOnDisk } from "../../cluster/hypervisor/lab.ts";
 import { closeLab } from "../../lab/daemon/close.ts";
 import { hasContent, hasDataDisks, pruneLab } from "../../lab/kept-data.ts";
 import { runStep } from "../../support/journal/step.ts";

@@ -1,6 +1,6 @@
 import { type HostContext, labFoldersFor } from "../../cluster/context/context.ts";
-import { assertLabReadable } from "../../cluster/context/lab.ts";
-import { readSpecFile } from "../../cluster/context/spec-file.ts";
+import { assertLabReadable } from "../../cluster/hypervisor/lab.ts";
+import { readSpecFile } from "../../cluster/config/spec-file.ts";
 import type { LabMachine } from "../../lab/daemon/control-protocol.ts";
 import { findLab, type RunningLab } from "../../lab/daemon/launch.ts";
 import type { LabFolders } from "../../lab/folders.ts";

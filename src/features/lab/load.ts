@@ -1,7 +1,7 @@
 import { createReadStream } from "node:fs";
 import { resolve } from "node:path";
 import type { HostContext } from "../../cluster/context/context.ts";
-import { assertRoot } from "../../cluster/context/lab.ts";
+import { assertRoot } from "../../cluster/hypervisor/lab.ts";
 import { readSettings } from "../../lab/daemon/settings.ts";
 import { loadImages } from "../../lab/load-images.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";

@@ -1,9 +1,9 @@
-import { describeBackupAges } from "../../cluster/change/backup-ages.ts";
-import { mergeVolumeLists, recallVolumes } from "../../cluster/change/volume-record.ts";
+import { describeBackupAges } from "../../cluster/backup/loss/backup-ages.ts";
+import { mergeVolumeLists, recallVolumes } from "../../cluster/backup/loss/volume-record.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
-import { findInfrastructure } from "../../cluster/context/infrastructure.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
-import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { findInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
+import { loadCastle } from "../../cluster/config/spec-file.ts";
 import { queryRunningCluster } from "../../cluster/infrastructure/cluster-access.ts";
 import { locateVolumes } from "../../cluster/volumes/locations.ts";
 import { getLab } from "../../spec/lab.ts";

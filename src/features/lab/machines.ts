@@ -1,7 +1,7 @@
 import { stripVTControlCharacters } from "node:util";
 import type { HostContext } from "../../cluster/context/context.ts";
-import { assertRoot } from "../../cluster/context/lab.ts";
-import { readSpecFile } from "../../cluster/context/spec-file.ts";
+import { assertRoot } from "../../cluster/hypervisor/lab.ts";
+import { readSpecFile } from "../../cluster/config/spec-file.ts";
 import { findLab } from "../../lab/daemon/launch.ts";
 import { readSettings } from "../../lab/daemon/settings.ts";
 import type { LabFolders } from "../../lab/folders.ts";

@@ -1,8 +1,8 @@
 import { resolve } from "node:path";
 import { ensureClone } from "../../clients/git/user-clone.ts";
 import { type CastleContext, labFoldersFor } from "../../cluster/context/context.ts";
-import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
-import { labNotRunningError } from "../../cluster/context/lab.ts";
+import { requireInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
+import { labNotRunningError } from "../../cluster/hypervisor/lab.ts";
 import { findLab } from "../../lab/daemon/launch.ts";
 import { overridesFolder } from "../../manifests/platform/flux-sync.ts";
 import { getLab } from "../../spec/lab.ts";

@@ -5,7 +5,7 @@ import {
   hasOnlyKeptData,
   labExists,
   listMachinesOnDisk,
-} from "../../cluster/context/lab.ts";
+} from "../../cluster/hypervisor/lab.ts";
 import { findLab } from "../../lab/daemon/launch.ts";
 import { readSettings } from "../../lab/daemon/settings.ts";
 import type { LabFolders } from "../../lab/folders.ts";

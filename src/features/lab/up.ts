@@ -1,16 +1,16 @@
 import { join } from "node:path";
 import type { HostContext } from "../../cluster/context/context.ts";
-import { resolveUplink } from "../../cluster/context/lab-uplink.ts";
+import { resolveUplink } from "../../cluster/hypervisor/lab-uplink.ts";
 import {
   assertLabVersions,
   assertRoot,
   buildLabSettings,
   resolveLabParts,
   startLab,
-} from "../../cluster/context/lab.ts";
-import { openCastleParts, openParts } from "../../cluster/context/parts.ts";
-import { ensureLabParts } from "../../cluster/context/prerequisites.ts";
-import { readSpecFile } from "../../cluster/context/spec-file.ts";
+} from "../../cluster/hypervisor/lab.ts";
+import { openCastleParts, openParts } from "../../cluster/tools/parts.ts";
+import { ensureLabParts } from "../../cluster/hypervisor/prerequisites.ts";
+import { readSpecFile } from "../../cluster/config/spec-file.ts";
 import type { RunningLab } from "../../lab/daemon/launch.ts";
 import { type LabSettings, readLabVersions, readSettings } from "../../lab/daemon/settings.ts";
 import type { LabFolders } from "../../lab/folders.ts";

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { quorumStatus } from "../../cluster/infrastructure/documents.ts";
-import { hostsInMaintenance } from "../status/documents.ts";
+import { hostsInMaintenance } from "../../cluster/examination/status/documents.ts";
 import { type Infer, warnings } from "../../support/documents.ts";
 
 const done = z.boolean().describe("False with --dry-run, or if there was nothing to do");

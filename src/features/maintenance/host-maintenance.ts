@@ -28,7 +28,7 @@ import { findMaintenance, MAINTENANCE_ANNOTATION } from "../../cluster/infrastru
 import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { getShare } from "../../cluster/infrastructure/providers.ts";
 import { SHUTDOWN_TIMEOUT_MS } from "../../cluster/node/change-node.ts";
-import type { ExaminationSources } from "../doctor/examine-castle.ts";
+import type { ExaminationSources } from "../../cluster/examination/examine-castle.ts";
 import { assertAllOff, shutDownNode } from "./shut-down-node.ts";
 import { startNodes } from "./start-nodes.ts";
 import { takeDown } from "../../cluster/node/drain/take-down.ts";

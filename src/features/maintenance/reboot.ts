@@ -17,7 +17,7 @@ import { getNode } from "../nodes/replace.ts";
 import { changeNode, uncordonLeftovers } from "../../cluster/node/change-node.ts";
 import { type NodeChange, planNodeChange } from "../../cluster/node/node-change.ts";
 import { listChecks, waitForChecks } from "../../cluster/node/node-health.ts";
-import { orderNodes } from "../up/rolling-update.ts";
+import { orderNodes } from "../../cluster/up/rolling-update.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { assertConfigured, checkStartable } from "./start-nodes.ts";
 

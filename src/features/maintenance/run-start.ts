@@ -1,5 +1,5 @@
 import type { ChangeFlags } from "../../cluster/change/change.ts";
-import { prepareAccessFile } from "../../cluster/context/access.ts";
+import { prepareAccessFile } from "../../cluster/secrets/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { affectNodes } from "../../cluster/infrastructure/effects.ts";
 import { findMaintenance } from "../../cluster/infrastructure/maintenance.ts";

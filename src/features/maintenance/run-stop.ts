@@ -1,5 +1,5 @@
-import { readBareSpec } from "../../cluster/context/spec-file.ts";
-import { openUrgentStore } from "../../cluster/context/urgent-store.ts";
+import { readBareSpec } from "../../cluster/config/spec-file.ts";
+import { openUrgentStore } from "../../cluster/secrets/urgent-store.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { affectNodes } from "../../cluster/infrastructure/effects.ts";
 import { listShares } from "../../cluster/infrastructure/providers.ts";

@@ -26,10 +26,10 @@ import { listMachines, assertMachineRestartable } from "../../cluster/infrastruc
 import { findMaintenance } from "../../cluster/infrastructure/maintenance.ts";
 import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { omitAbsent } from "../../cluster/infrastructure/physical/absent-nodes.ts";
-import type { ExaminationSources } from "../doctor/examine-castle.ts";
-import { waitUntilHealthy } from "../up/health.ts";
-import { withKubeletRestarts } from "../up/kubelets.ts";
-import { allNodesReady } from "../up/kubernetes.ts";
+import type { ExaminationSources } from "../../cluster/examination/examine-castle.ts";
+import { waitUntilHealthy } from "../../cluster/up/health.ts";
+import { withKubeletRestarts } from "../../cluster/up/kubelets.ts";
+import { allNodesReady } from "../../cluster/up/kubernetes.ts";
 import { waitForChecks } from "../../cluster/node/node-health.ts";
 import { PowerControl, readPowers } from "../../cluster/infrastructure/power-control.ts";
 import { openGuest } from "../../cluster/infrastructure/guest.ts";

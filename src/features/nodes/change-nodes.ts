@@ -1,15 +1,15 @@
 import type { Reviewed } from "../../cluster/change/change.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { assertConfigsValid } from "../../cluster/context/validate-configs.ts";
+import { assertConfigsValid } from "../../cluster/config/validate-configs.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { selectAffected } from "../../cluster/infrastructure/effects.ts";
 import { assertMachinesListed } from "../../cluster/infrastructure/ledger/unlisted-machines.ts";
-import { isReported, type NodeChangePlan } from "../../cluster/change/node-change-plan.ts";
+import { isReported, type NodeChangePlan } from "../../cluster/plan/node-change-plan.ts";
 import type { SpecEdit, SpecSource } from "../../cluster/node/spec-edit.ts";
-import type { UpResult } from "../up/up.ts";
+import type { UpResult } from "../../cluster/up/up.ts";
 import { listWithEntries, withNewMachines } from "../../spec/adoption.ts";
 import type { CastleNode } from "../../spec/castle.ts";
-import { type CreatedCastle, runChangeWithUp, type UpRequest } from "../up/run-up.ts";
+import { type CreatedCastle, runChangeWithUp, type UpRequest } from "../../cluster/up/change-with-up.ts";
 
 export interface NodeChangeRequest extends UpRequest {
   /** castle.yaml as the user has named it, for messages. */

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { openScalableCluster, SCALABLE_SPEC } from "../../../test/fixtures/scalable-cluster.ts";
 import type { EffectKind } from "../../cluster/infrastructure/effects.ts";
 import { planShiftEdit } from "../../cluster/node/spec-edit.ts";
-import type { NodeChangePlan } from "../../cluster/change/node-change-plan.ts";
+import type { NodeChangePlan } from "../../cluster/plan/node-change-plan.ts";
 import { planReplace, planScale, planShift } from "./change-plan.ts";
 import { getNode } from "./replace.ts";
 

@@ -12,15 +12,15 @@ import { listAdoptedDisks, listDataDisks } from "../../cluster/infrastructure/da
 import { resumeCommand } from "../../cluster/infrastructure/ledger/unfinished.ts";
 import { addressTakenError, findOccupiedAddresses } from "../../cluster/infrastructure/occupied-addresses.ts";
 import { findChangedRecords } from "../../cluster/platform/dns-records.ts";
-import { listCreations, planUpEffects } from "../up/effects.ts";
+import { listCreations, planUpEffects } from "../../cluster/up/effects.ts";
 import { checkLeavingDisks } from "./data-guard.ts";
 import { describeScale, findAddedNodes, findRemovedNodes, includePruned } from "./scale.ts";
 import { assertMovable, changesNodeAddresses } from "./shift.ts";
 import { runForCastle, type SpecEdit } from "../../cluster/node/spec-edit.ts";
 import { planVotes } from "../../cluster/node/votes.ts";
-import { NO_CHANGES, type NodeChangePlan, planMachine } from "../../cluster/change/node-change-plan.ts";
+import { NO_CHANGES, type NodeChangePlan, planMachine } from "../../cluster/plan/node-change-plan.ts";
 import { describeWipe, planWipeIfCreated } from "../reset/plan.ts";
-import type { PlannedMachine } from "../../cluster/change/documents.ts";
+import type { PlannedMachine } from "../../cluster/plan/documents.ts";
 
 export async function planReplace(run: CastleRun, node: CastleNode): Promise<NodeChangePlan> {
   const { name } = node;

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { extraDisks } from "../../clients/machines/documents.ts";
-import { plannedMachine } from "../../cluster/change/documents.ts";
+import { plannedMachine } from "../../cluster/plan/documents.ts";
 import { quorumStatus } from "../../cluster/infrastructure/documents.ts";
 import { warningsWithIds } from "../../support/documents.ts";
 

@@ -13,7 +13,7 @@ import { type EtcdMembership, findMember } from "../../cluster/infrastructure/et
 import { assertQuorumSafe } from "../../cluster/infrastructure/etcd/quorum-guard.ts";
 import { waitUntilRemoved } from "../../cluster/infrastructure/etcd/remove-member.ts";
 import { shutDownStorageNodes } from "../../cluster/infrastructure/shut-down.ts";
-import { waitUntilWiped, wipeNode } from "../reset/wipe-node.ts";
+import { waitUntilWiped, wipeNode } from "../../cluster/node/wipe-node.ts";
 import { openApiWithout } from "../../cluster/infrastructure/direct-api.ts";
 import type { Baseline } from "../../cluster/node/drain/baseline.ts";
 import { takeDown } from "../../cluster/node/drain/take-down.ts";

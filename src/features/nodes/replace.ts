@@ -1,7 +1,7 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
-import { type UpResult, up } from "../up/up.ts";
+import { type UpResult, up } from "../../cluster/up/up.ts";
 import { type ClusterAccess, withClusterAccess } from "../../cluster/infrastructure/cluster-access.ts";
 import {
   findInterrupted,

@@ -5,7 +5,7 @@ import { BUILT_IN_POOLS } from "../../spec/edit/pool-section.ts";
 import { isSameMachine } from "../../cluster/infrastructure/ledger/unlisted-machines.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { assertHypervisorReady } from "../../cluster/infrastructure/machines.ts";
-import { up, type UpResult } from "../up/up.ts";
+import { up, type UpResult } from "../../cluster/up/up.ts";
 import { withClusterAccess, type ClusterAccess } from "../../cluster/infrastructure/cluster-access.ts";
 import {
   changeLedger,

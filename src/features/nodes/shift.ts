@@ -9,7 +9,7 @@ import { deleteMachines } from "../../cluster/infrastructure/machines.ts";
 import { saveCertificates } from "../../cluster/platform/certificates/saved-certificates.ts";
 import { saveClusterKeys } from "../../cluster/platform/sops-secret.ts";
 import { reset } from "../reset/reset.ts";
-import { up, type UpResult } from "../up/up.ts";
+import { up, type UpResult } from "../../cluster/up/up.ts";
 import { runForCastle, type SpecEdit, writeSpec } from "../../cluster/node/spec-edit.ts";
 
 /**

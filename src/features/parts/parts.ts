@@ -4,14 +4,13 @@ import { type HostContext, resolvePaths } from "../../cluster/context/context.ts
 import {
   goCacheOptions,
   openParts,
-  type PartsFlags,
   planRequiredParts,
   readPartsSource,
   type SelectedParts,
-  selectParts,
-} from "../../cluster/context/parts.ts";
-import { offerTools } from "../../cluster/context/prerequisites.ts";
-import { findTerraform } from "../../cluster/context/programs.ts";
+} from "../../cluster/tools/parts.ts";
+import { type PartsFlags, selectParts } from "./select-parts.ts";
+import { offerTools } from "../../cluster/hypervisor/prerequisites.ts";
+import { findTerraform } from "../../cluster/tools/programs.ts";
 import { exportParts, importParts } from "../../parts/archive.ts";
 import { applyPlan } from "../../parts/builder.ts";
 import type { PartSet } from "../../parts/part.ts";

@@ -25,14 +25,14 @@ import type { Publication } from "../../spec/publication.ts";
 import { decodeText } from "../../support/decode-text.ts";
 import { Secret } from "../../support/secret.ts";
 import { tryCall } from "../../support/try-call.ts";
-import { prepareAccessFile } from "../../cluster/context/access.ts";
+import { prepareAccessFile } from "../../cluster/secrets/access.ts";
 import {
   type CastleContext,
   type HostContext,
   publishCacheFolder,
   type SpecFile,
 } from "../../cluster/context/context.ts";
-import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
+import { requireInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
 import {
   closeManifests,
   type ManifestsOptions,
@@ -40,9 +40,9 @@ import {
   openManifests,
 } from "../../cluster/context/manifests.ts";
 import { nodeArchitecture } from "../../cluster/context/node-architecture.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
-import { readSiteFile, readSpecFile } from "../../cluster/context/spec-file.ts";
-import { checkSecrets } from "../../cluster/context/current-secrets.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
+import { readSiteFile, readSpecFile } from "../../cluster/config/spec-file.ts";
+import { checkSecrets } from "../../cluster/secrets/current-secrets.ts";
 
 /** A login file with an account that may only pull. Without it, nodes get the login that pushes. */
 const PULL_AUTH_FILE_VARIABLE = "CASTLE_PULL_AUTH_FILE";
@@ -279,9 +279,9 @@ export function createPublishHost(context: HostContext, castle: Castle | undefin
       castle === undefined
         ? undefined
         : { architecture: nodeArchitecture(castle), isLab: hasLabServices(castle) },
-    provideHugo: async () => (await import("../../cluster/context/parts.ts")).provideProgram(context, "hugo"),
+    provideHugo: async () => (await import("../../cluster/tools/parts.ts")).provideProgram(context, "hugo"),
     resolvePart: async (name) => {
-      const { openCastleParts, openParts } = await import("../../cluster/context/parts.ts");
+      const { openCastleParts, openParts } = await import("../../cluster/tools/parts.ts");
       return (castle === undefined ? openParts(context) : openCastleParts(context, castle)).resolve(name);
     },
     report: context.report,

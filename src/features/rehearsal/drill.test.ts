@@ -4,13 +4,13 @@ import { encodeKeys } from "../../../test/fixtures/simulation/world/snapshot.ts"
 import { Pods } from "../../clients/kubernetes/model/pod.ts";
 import type { Api } from "../../clients/kubernetes/model/read.ts";
 import type { HeldVolume } from "../../cluster/backup/files/contents.ts";
-import { encodeField as field } from "../../cluster/backup/files/snapshot/protobuf.ts";
-import { parseHistory } from "../../cluster/backup/read-etcd.ts";
+import { encodeField as field } from "../../clients/etcd/protobuf.ts";
+import { parseHistory } from "../../cluster/backup/take/read-etcd.ts";
 import { known } from "../../spec/known.ts";
 import { summarizeDrill } from "../backup/verify/verify-backup.ts";
 import { watchApplications } from "./drill.ts";
 import { judgeApplications, type TwinObservation } from "./judge-applications.ts";
-import { listSnapshotPods } from "../../cluster/backup/files/snapshot/pods.ts";
+import { listSnapshotPods } from "../../cluster/backup/files/saved-pods.ts";
 import type { Twin } from "./twin.ts";
 import { NOT_BACKED_UP, type TwinVolume } from "./twin-volumes.ts";
 

@@ -4,7 +4,7 @@ import { nameWorkload, hasFinished, listClaimNames, type Pod } from "../../clien
 import { STORAGE_NAMESPACE } from "../../manifests/platform/storage/layout.ts";
 import { quoteMessage } from "../../support/quote.ts";
 import type { DrilledApplication } from "../backup/documents.ts";
-import type { SnapshotPod } from "../../cluster/backup/files/snapshot/pods.ts";
+import type { SnapshotPod } from "../../cluster/backup/files/saved-pods.ts";
 import { NOT_BACKED_UP, type TwinVolume } from "./twin-volumes.ts";
 import { explainNotReady } from "./workloads.ts";
 

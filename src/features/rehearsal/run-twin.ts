@@ -1,7 +1,7 @@
-import { decryptBackup } from "../../cluster/context/backups.ts";
+import { decryptBackup } from "../../cluster/backup/find-backups.ts";
 import { inspectCastle } from "../../cluster/change/change-castle.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { collectProblems, readHostMemory } from "../../cluster/context/preflight.ts";
+import { collectProblems, readHostMemory } from "../../cluster/hypervisor/preflight.ts";
 import { asSubsteps, type Report, runStep } from "../../support/journal/step.ts";
 import { assertBootable } from "../../lab/host-kernel.ts";
 import { findReleases } from "../../parts/releases.ts";

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { fortress } from "../../../test/fixtures/talos/castle.ts";
 import type { StepEvent } from "../../support/journal/step.ts";
 import type { Api } from "../../clients/kubernetes/model/read.ts";
-import { encodeField as field } from "../../cluster/backup/files/snapshot/protobuf.ts";
-import { listSnapshotPods } from "../../cluster/backup/files/snapshot/pods.ts";
+import { encodeField as field } from "../../clients/etcd/protobuf.ts";
+import { listSnapshotPods } from "../../cluster/backup/files/saved-pods.ts";
 import { assertTwinFits, estimatePodMemory, measurePodMemory } from "./twin-memory.ts";
 
 const GIB = 1024 ** 3;

@@ -1,6 +1,6 @@
 import { freemem } from "node:os";
 import { z } from "zod";
-import { estimateLabMemory, readHostMemory } from "../../cluster/context/preflight.ts";
+import { estimateLabMemory, readHostMemory } from "../../cluster/hypervisor/preflight.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { Nodes } from "../../clients/kubernetes/model/core.ts";
@@ -11,7 +11,7 @@ import { readResource } from "../../clients/kubernetes/read-resource.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { formatBytes } from "../../support/format.ts";
-import type { SnapshotPod } from "../../cluster/backup/files/snapshot/pods.ts";
+import type { SnapshotPod } from "../../cluster/backup/files/saved-pods.ts";
 
 /** Every kubelet serves this, so it needs no metrics-server. */
 const summaryShape = z.object({

@@ -1,4 +1,4 @@
-import { encodeField, type Message, readStoredObject } from "../../cluster/backup/files/snapshot/protobuf.ts";
+import { encodeField, type Message, readStoredObject } from "../../clients/etcd/protobuf.ts";
 import { SHARED_MOUNT_POINT } from "../../lab/machine/names.ts";
 import { editSnapshot } from "../../cluster/backup/volumes/paused-workloads.ts";
 

@@ -1,8 +1,8 @@
 import { chmod, mkdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { HeldVolume, Manifest, SavedClaim } from "../../cluster/backup/files/contents.ts";
-import type { Keys } from "../../cluster/backup/files/snapshot/history.ts";
-import { createSnapshotApi } from "../../cluster/backup/files/snapshot/objects.ts";
+import type { Keys } from "../../clients/etcd/history.ts";
+import { createSnapshotApi } from "../../clients/etcd/objects.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { getAt } from "../../spec/config-tree.ts";
@@ -13,10 +13,10 @@ import { nameSaved } from "../../cluster/backup/volumes/claims/definitions.ts";
 import { BASE_BACKUP } from "../../cluster/backup/volumes/claims/volume-content.ts";
 import { isOnDataDisk, listAllVolumes } from "../../cluster/volumes/foreign.ts";
 import { parseClaim } from "../../manifests/platform/storage/layout.ts";
-import { parseHeldClaim } from "../../cluster/backup/volumes/restore-plan.ts";
-import { buildRestoreArguments } from "../../cluster/backup/volumes/restore-source.ts";
+import { parseHeldClaim } from "../../cluster/backup/restore/place-volumes.ts";
+import { buildRestoreArguments } from "../../cluster/backup/restore/open-repository.ts";
 import { matches } from "../../cluster/backup/volumes/selection.ts";
-import { type LocalRestic, runLocalRestic } from "../../cluster/backup/verify-volumes.ts";
+import { type LocalRestic, runLocalRestic } from "../../cluster/backup/verify/verify-volumes.ts";
 import { GIB } from "../../support/units.ts";
 
 /** A volume of the cluster on the twin. Without a copy or a reason, it is meant to start empty. */

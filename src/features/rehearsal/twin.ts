@@ -1,14 +1,14 @@
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { BackupContents } from "../../cluster/backup/files/contents.ts";
-import type { BackupStorage } from "../../cluster/backup/files/storage/storage.ts";
+import type { BackupStorage } from "../../clients/storage/storage.ts";
 import type { OpenedRun } from "../../cluster/change/change-castle.ts";
 import { type CastleContext, labFoldersFor } from "../../cluster/context/context.ts";
-import { findInfrastructure } from "../../cluster/context/infrastructure.ts";
-import { assertRoot } from "../../cluster/context/lab.ts";
-import { openCastleParts } from "../../cluster/context/parts.ts";
-import { openLabRegistry } from "../../cluster/context/platform-inputs.ts";
-import { findRestic } from "../../cluster/context/programs.ts";
+import { findInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
+import { assertRoot } from "../../cluster/hypervisor/lab.ts";
+import { openCastleParts } from "../../cluster/tools/parts.ts";
+import { openLabRegistry } from "../../cluster/config/platform-inputs.ts";
+import { findRestic } from "../../cluster/tools/programs.ts";
 import type { Finding } from "../../manifests/read/finding.ts";
 import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import { openRegistry } from "../../clients/registry/open-registry.ts";
@@ -17,11 +17,11 @@ import { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { assertBootable, assertRunsCilium } from "../../lab/host-kernel.ts";
 import { assertPrivileged } from "../../lab/privileges.ts";
 import { sharedFolder } from "../../lab/machine/names.ts";
-import { parseHistory } from "../../cluster/backup/read-etcd.ts";
+import { parseHistory } from "../../cluster/backup/take/read-etcd.ts";
 import { localKubeconfig } from "../../cluster/infrastructure/client-config.ts";
 import { withApiRetry } from "../../cluster/infrastructure/cluster-access.ts";
-import { up } from "../up/up.ts";
-import type { RecoveryRun } from "../../cluster/backup/recovery/recovery-run.ts";
+import { up } from "../../cluster/up/up.ts";
+import type { RecoveryRun } from "../../cluster/backup/restore/recovery-run.ts";
 import { findReleases } from "../../parts/releases.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { known } from "../../spec/known.ts";
@@ -29,19 +29,19 @@ import { getLab, hasLabServices } from "../../spec/lab.ts";
 import { readFreeBytes } from "../../support/disk-full.ts";
 import { formatBytes } from "../../support/format.ts";
 import { tryPoll } from "../../support/poll.ts";
-import { openRestoreSource } from "../../cluster/backup/volumes/restore-source.ts";
+import { openRestoreSource } from "../../cluster/backup/restore/open-repository.ts";
 import {
   removeAbandonedCastle,
   toSecretValues,
   withThrowawayCastle,
 } from "../backup/verify/throwaway-castle.ts";
-import type { LocalRestic } from "../../cluster/backup/verify-volumes.ts";
+import type { LocalRestic } from "../../cluster/backup/verify/verify-volumes.ts";
 import {
   listSnapshotPods,
   measureImages,
   NODE_KEYS,
   type SnapshotPod,
-} from "../../cluster/backup/files/snapshot/pods.ts";
+} from "../../cluster/backup/files/saved-pods.ts";
 import { type OpenRegistry, supplyImages } from "./supply-images.ts";
 import { assertTwinFits, estimatePodMemory } from "./twin-memory.ts";
 import { waitForTwinNetwork } from "./twin-network.ts";

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { z } from "zod";
 import type { CastleContext, HostContext } from "../../cluster/context/context.ts";
-import { readBareSpec } from "../../cluster/context/spec-file.ts";
+import { readBareSpec } from "../../cluster/config/spec-file.ts";
 import { castleHome, homeOf } from "../../cluster/infrastructure/home.ts";
 import { describeVersion } from "../../support/castle-version.ts";
 import type { CastleError } from "../../support/errors/castle-error.ts";

@@ -14,7 +14,7 @@ import { shutDownStorageNodes } from "../../cluster/infrastructure/shut-down.ts"
 import { saveCertificates } from "../../cluster/platform/certificates/saved-certificates.ts";
 import { saveManifests } from "../../cluster/platform/gitops/saved-manifests.ts";
 import { saveClusterKeys } from "../../cluster/platform/sops-secret.ts";
-import { saveVolumesBeforeWipe } from "../../cluster/backup/recovery/external-volumes.ts";
+import { saveVolumesBeforeWipe } from "../../cluster/backup/restore/external-volumes.ts";
 
 export function listOwnMachines(run: CastleRun) {
   return askProviders(run, ({ manager }, own) => manager?.listOwn(own, run.home));

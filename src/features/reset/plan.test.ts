@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { memoryStore } from "../../../test/fixtures/memory-store.ts";
 import { openScalableCluster, SCALABLE_SPEC } from "../../../test/fixtures/scalable-cluster.ts";
 import type { EffectKind } from "../../cluster/infrastructure/effects.ts";
-import type { NodeChangePlan } from "../../cluster/change/node-change-plan.ts";
+import type { NodeChangePlan } from "../../cluster/plan/node-change-plan.ts";
 import { planRebuild, planReset } from "./plan.ts";
 
 function listNodes({ effects }: NodeChangePlan, kind: EffectKind): readonly string[] {

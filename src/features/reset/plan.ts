@@ -4,10 +4,10 @@ import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { affectNodes, listWipes } from "../../cluster/infrastructure/effects.ts";
 import { type ClusterAccess, withClusterAccess } from "../../cluster/infrastructure/cluster-access.ts";
 import { requireTalosconfig } from "./reset.ts";
-import { foreignNodeError } from "./wipe-node.ts";
-import { listCreations } from "../up/effects.ts";
+import { foreignNodeError } from "../../cluster/node/wipe-node.ts";
+import { listCreations } from "../../cluster/up/effects.ts";
 import { planVotesLost } from "../../cluster/node/votes.ts";
-import { NO_CHANGES, type NodeChangePlan, planMachine } from "../../cluster/change/node-change-plan.ts";
+import { NO_CHANGES, type NodeChangePlan, planMachine } from "../../cluster/plan/node-change-plan.ts";
 
 /** The plan of `castle reset` for nodes that cannot be queried. */
 export function planFullWipe(castle: Castle): NodeChangePlan {

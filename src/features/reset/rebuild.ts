@@ -7,7 +7,7 @@ import { lanTalosconfig } from "../../cluster/infrastructure/client-config.ts";
 import { markRestoreFinished } from "../../cluster/infrastructure/ledger/unfinished.ts";
 import { saveCertificates } from "../../cluster/platform/certificates/saved-certificates.ts";
 import { saveClusterKeys } from "../../cluster/platform/sops-secret.ts";
-import { type UpResult, up } from "../up/up.ts";
+import { type UpResult, up } from "../../cluster/up/up.ts";
 import { reset } from "./reset.ts";
 
 /**

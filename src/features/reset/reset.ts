@@ -3,7 +3,7 @@ import { listPhysical } from "../../spec/metal.ts";
 import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { keepAddress } from "../../cluster/infrastructure/physical/keep-address.ts";
 import { askProviders } from "../../cluster/infrastructure/providers.ts";
-import { failFast } from "../up/fail-fast.ts";
+import { failFast } from "../../cluster/up/fail-fast.ts";
 import { readCredentials } from "../../clients/talos/talosconfig.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { assessStep } from "../../cluster/infrastructure/quorum/plan.ts";
@@ -11,9 +11,9 @@ import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { changeLedger, clearLedger, releaseLeases } from "../../cluster/infrastructure/ledger/ledger.ts";
 import { forgetCastle } from "../../cluster/infrastructure/discovery.ts";
 import { readEtcdMembership } from "../../cluster/infrastructure/etcd/membership.ts";
-import { waitUntilWiped, type NodeContent, waitForNode, wipeNode } from "./wipe-node.ts";
+import { waitUntilWiped, type NodeContent, waitForNode, wipeNode } from "../../cluster/node/wipe-node.ts";
 import { PowerControl } from "../../cluster/infrastructure/power-control.ts";
-import { saveVolumesBeforeWipe } from "../../cluster/backup/recovery/external-volumes.ts";
+import { saveVolumesBeforeWipe } from "../../cluster/backup/restore/external-volumes.ts";
 
 /** The outcome for each node, by its name. */
 export type ResetOutcome = Readonly<Record<string, (typeof OUTCOMES)[NodeContent]>>;

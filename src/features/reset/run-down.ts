@@ -1,5 +1,5 @@
 import { type CastleContext, labFoldersFor } from "../../cluster/context/context.ts";
-import { closeEmptyLab, hasOnlyKeptData, labExists } from "../../cluster/context/lab.ts";
+import { closeEmptyLab, hasOnlyKeptData, labExists } from "../../cluster/hypervisor/lab.ts";
 import type { ExtraDisk } from "../../clients/machines/disks.ts";
 import { hasContent, readKeptDisks } from "../../lab/kept-data.ts";
 import {

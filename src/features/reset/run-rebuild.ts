@@ -2,10 +2,14 @@ import type { CastleContext } from "../../cluster/context/context.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { planFullWipe, planRebuild, planWipeIfCreated } from "./plan.ts";
 import { rebuild } from "./rebuild.ts";
-import { planMachineRestarts } from "../up/effects.ts";
-import { assertDurable, createRotationStore, type KeyLossFlags } from "../rotate/durable.ts";
-import { runChangeWithUp, type UpRequest } from "../up/run-up.ts";
-import { isReported } from "../../cluster/change/node-change-plan.ts";
+import { planMachineRestarts } from "../../cluster/up/effects.ts";
+import {
+  assertDurable,
+  createRotationStore,
+  type KeyLossFlags,
+} from "../../cluster/secrets/durable-store.ts";
+import { runChangeWithUp, type UpRequest } from "../../cluster/up/change-with-up.ts";
+import { isReported } from "../../cluster/plan/node-change-plan.ts";
 
 export interface RebuildRequest extends UpRequest, KeyLossFlags {
   readonly newClusterSecrets: boolean;

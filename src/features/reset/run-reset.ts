@@ -1,5 +1,5 @@
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { isReported, type NodeChangePlan } from "../../cluster/change/node-change-plan.ts";
+import { isReported, type NodeChangePlan } from "../../cluster/plan/node-change-plan.ts";
 import { planFullWipe, planReset } from "./plan.ts";
 import { reset, type ResetOutcome } from "./reset.ts";
 import { runChange } from "../../cluster/change/run-change.ts";

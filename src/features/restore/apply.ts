@@ -11,9 +11,9 @@ import {
   markRestoreProgress,
   readInterruptedRestore,
 } from "../../cluster/infrastructure/ledger/unfinished.ts";
-import type { UpRun } from "../up/up-run.ts";
-import { up } from "../up/up.ts";
-import { openVolumeRepository } from "../../cluster/backup/recovery/open-repository.ts";
+import type { UpRun } from "../../cluster/up/up-run.ts";
+import { up } from "../../cluster/up/up.ts";
+import { openVolumeRepository } from "../../cluster/backup/restore/open-repository.ts";
 import { listWorkloadNodes } from "../../spec/workload-nodes.ts";
 import { listClaimsOf } from "../../cluster/backup/volumes/claims/copies.ts";
 import {

@@ -1,16 +1,16 @@
 import type { BackupContents } from "../../cluster/backup/files/contents.ts";
 import { assertRestorable, checkInstalledTalos, findRotated } from "../../cluster/backup/files/restorable.ts";
-import type { EtcdHistory } from "../../cluster/backup/files/snapshot/history.ts";
+import type { EtcdHistory } from "../../clients/etcd/history.ts";
 import { parseBackupName } from "../../cluster/backup/files/file-name.ts";
 import { hasWrongDate } from "../../cluster/backup/files/order.ts";
 import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
-import { type BackupLocation, selectBackups } from "../../cluster/context/backups.ts";
+import { type BackupLocation, selectBackups } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { findInfrastructure } from "../../cluster/context/infrastructure.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { findInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { runStep } from "../../support/journal/step.ts";
-import { parseHistory } from "../../cluster/backup/read-etcd.ts";
+import { parseHistory } from "../../cluster/backup/take/read-etcd.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { assertBackupCni } from "../../cluster/platform/pod-network/guard.ts";
 import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
@@ -19,7 +19,7 @@ import { findDataLoss } from "./data-loss.ts";
 import type { DataLoss } from "./documents.ts";
 import { openNodeClients } from "./restore-secrets.ts";
 import { readStorageObjects, type StorageSource } from "./storage/check-storage.ts";
-import { damagedError } from "../../cluster/backup/files/snapshot/integrity.ts";
+import { damagedError } from "../../clients/etcd/integrity.ts";
 
 /** Verifies the whole backup, and compares it with the running cluster to find out what a restore would lose. */
 export async function checkBackup(

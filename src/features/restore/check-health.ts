@@ -1,21 +1,21 @@
-import { withKubernetesApi } from "../../cluster/context/access.ts";
+import { withKubernetesApi } from "../../cluster/secrets/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { examineCastle } from "../status/examination.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
-import { judgeHealth } from "../doctor/health.ts";
+import { examineCastle } from "../../cluster/examination/status/examine.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
+import { judgeHealth } from "../../cluster/examination/health.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { waitForWorkloads } from "../../clients/kubernetes/unready-workloads.ts";
 import { findMissingWorkloads } from "./missing-workloads.ts";
 import { withApiRetry } from "../../cluster/infrastructure/cluster-access.ts";
 import { warnOfUnreadyApps } from "../../cluster/platform/flux/unready-apps.ts";
-import { SELF_HEALING_CHECKS } from "../up/health.ts";
+import { SELF_HEALING_CHECKS } from "../../cluster/up/health.ts";
 import { tryPoll } from "../../support/poll.ts";
 import { listConsumers } from "../../cluster/volumes/consumers.ts";
 import type { VolumeLocation } from "../../manifests/platform/storage/layout.ts";
 import { selectByClaim } from "../../cluster/volumes/persistent-volumes.ts";
 import { waitForDatabases } from "./wait-for-databases.ts";
 import type { MissingWorkload } from "./documents.ts";
-import type { CheckResult } from "../doctor/documents.ts";
+import type { CheckResult } from "../../cluster/examination/documents.ts";
 
 /** Milliseconds for each wait. Remaining problems are reported, but the restore has succeeded. */
 const SETTLE_TIMEOUT_MS = 120_000;

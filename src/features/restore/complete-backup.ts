@@ -1,15 +1,15 @@
 import { NO_CLAIM } from "../../cluster/backup/files/claims.ts";
 import type { BackupContents, BackupVolumes, HeldVolume } from "../../cluster/backup/files/contents.ts";
-import { parseHistory } from "../../cluster/backup/read-etcd.ts";
+import { parseHistory } from "../../cluster/backup/take/read-etcd.ts";
 import { findCopy, type OpenCopies } from "../../cluster/backup/volumes/claims/copies.ts";
 import { nameSaved } from "../../cluster/backup/volumes/claims/definitions.ts";
 import type { Copy } from "../../cluster/backup/volumes/claims/volume-content.ts";
-import { createCopyReader } from "../../cluster/change/backup-copies.ts";
-import { type Decision, decideRestores } from "../../cluster/change/decide-restores.ts";
-import type { Candidate } from "../../cluster/change/lost-claims.ts";
-import type { BackupLocation } from "../../cluster/context/backups.ts";
+import { createCopyReader } from "../../cluster/backup/restore/backup-copies.ts";
+import { type Decision, chooseSnapshots } from "../../cluster/backup/restore/choose-snapshots.ts";
+import type { Candidate } from "../../cluster/backup/loss/lost-claims.ts";
+import type { BackupLocation } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { groupBy } from "../../support/group-by.ts";
@@ -46,7 +46,7 @@ export async function completeBackup(
     const found = await reader(`${storage.description}/${name}`);
     return found && { ...found, copies: found.copies.filter(({ isMissing }) => isMissing !== true) };
   };
-  const lacking = await decideRestores(open, undefined, claims);
+  const lacking = await chooseSnapshots(open, undefined, claims);
   const supplied = claims.flatMap((one) => {
     const { copy } = lacking.find(({ claim }) => claim === one.claim) ?? {};
     return copy === undefined ? [] : { ...one, copy };

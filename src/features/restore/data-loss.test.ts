@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { compareKeys } from "../../cluster/backup/files/snapshot/difference.ts";
+import { compareKeys } from "../../clients/etcd/difference.ts";
 import { toDataLoss } from "./data-loss.ts";
 
 it("the API servers' leases are no loss", () => {

@@ -1,7 +1,7 @@
-import { compareKeys, type Difference } from "../../cluster/backup/files/snapshot/difference.ts";
-import { type EtcdHistory, type Keys, REGISTRY } from "../../cluster/backup/files/snapshot/history.ts";
+import { compareKeys, type Difference } from "../../clients/etcd/difference.ts";
+import { type EtcdHistory, type Keys, REGISTRY } from "../../clients/etcd/history.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { readEtcd } from "../../cluster/backup/read-etcd.ts";
+import { readEtcd } from "../../cluster/backup/take/read-etcd.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { abortAfter } from "../../support/abort-after.ts";

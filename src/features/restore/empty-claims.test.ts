@@ -1,6 +1,6 @@
 import type { Writable } from "node:stream";
 import { expect, it } from "vitest";
-import { encodeField } from "../../cluster/backup/files/snapshot/protobuf.ts";
+import { encodeField } from "../../clients/etcd/protobuf.ts";
 import { fakeCastles, respondWith } from "../../../test/fixtures/talos/fake-castle.ts";
 import { findEmptyClaims, readLayout } from "./empty-claims.ts";
 

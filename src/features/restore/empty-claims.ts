@@ -1,6 +1,6 @@
 import type { Manifest } from "../../cluster/backup/files/contents.ts";
-import type { Keys } from "../../cluster/backup/files/snapshot/history.ts";
-import { createSnapshotApi } from "../../cluster/backup/files/snapshot/objects.ts";
+import type { Keys } from "../../clients/etcd/history.ts";
+import { createSnapshotApi } from "../../clients/etcd/objects.ts";
 import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import { Nodes } from "../../clients/kubernetes/model/core.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
@@ -12,7 +12,7 @@ import { listNodeFolder, readNodeFile } from "../../clients/talos/files.ts";
 import { getService } from "../../clients/talos/services.ts";
 import { findFolder, listForeignVolumes, PROXMOX_DRIVER } from "../../cluster/volumes/foreign.ts";
 import { isLostWith, type LocatedVolume, locateVolumes } from "../../cluster/volumes/locations.ts";
-import { listBackupVolumes } from "../../cluster/change/volume-record.ts";
+import { listBackupVolumes } from "../../cluster/backup/loss/volume-record.ts";
 import type { StorageCheck } from "./storage/check-storage.ts";
 import { type RestoreTargets, selectByState } from "./survey-nodes.ts";
 

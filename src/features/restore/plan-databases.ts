@@ -8,7 +8,7 @@ import {
 } from "../../cluster/backup/volumes/claims/wal-archive.ts";
 import { STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
 import { findDatabase } from "../../cluster/backup/volumes/selection.ts";
-import { openObjects } from "../../cluster/change/backup-copies.ts";
+import { openObjects } from "../../cluster/backup/restore/backup-copies.ts";
 
 /**
  * Decides what `castle restore` does with the CloudNativePG databases of its backup.

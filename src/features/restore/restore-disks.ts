@@ -6,15 +6,15 @@ import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { Pods } from "../../clients/kubernetes/model/pod.ts";
 import { remove } from "../../clients/kubernetes/model/read.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
-import type { Decision } from "../../cluster/change/decide-restores.ts";
+import type { Decision } from "../../cluster/backup/restore/choose-snapshots.ts";
 import { withApiRetry } from "../../cluster/infrastructure/cluster-access.ts";
-import { restoreAllVolumes } from "../../cluster/backup/recovery/restore-volumes.ts";
+import { restoreAllVolumes } from "../../cluster/backup/restore/restore-volumes.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { type Consumer, listConsumers } from "../../cluster/volumes/consumers.ts";
 import { readDisks } from "../../cluster/volumes/inventory.ts";
 import { selectByClaim } from "../../cluster/volumes/persistent-volumes.ts";
 import type { VolumeRepository } from "../../cluster/backup/volumes/repository.ts";
-import { planRestore, type VolumeRestore } from "../../cluster/backup/volumes/restore-plan.ts";
+import { placeVolumes, type VolumeRestore } from "../../cluster/backup/restore/place-volumes.ts";
 
 export interface VolumesToRestore {
   readonly held: readonly HeldVolume[];
@@ -40,7 +40,7 @@ export async function restoreDisks(
   const { castle, effects = [], signal } = run;
   const disks = await readDisks(api, { nodes: listStorageNodes(castle).map(({ name }) => name), signal });
   const consumers = await withApiRetry(run, () => listConsumers(api, signal));
-  const plan = planRestore(held, { disks, consumers, bindings: [] }, overwrite);
+  const plan = placeVolumes(held, { disks, consumers, bindings: [] }, overwrite);
   await withApiRetry(run, () => deleteBlockingObjects(run, api, plan, consumers));
   const report = asSubsteps("storage", run.report);
   try {

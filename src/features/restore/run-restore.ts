@@ -1,7 +1,7 @@
 import type { ChangeFlags } from "../../cluster/change/change.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
-import { isolateRestoredLab } from "../../cluster/context/lab-uplink.ts";
-import { ensurePrerequisites } from "../../cluster/context/prerequisites.ts";
+import { isolateRestoredLab } from "../../cluster/hypervisor/lab-uplink.ts";
+import { ensurePrerequisites } from "../../cluster/hypervisor/prerequisites.ts";
 import { castleHome } from "../../cluster/infrastructure/home.ts";
 import { changeLedger } from "../../cluster/infrastructure/ledger/ledger.ts";
 import { readInterruptedRestore } from "../../cluster/infrastructure/ledger/unfinished.ts";

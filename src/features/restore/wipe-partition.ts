@@ -5,7 +5,7 @@ import { assertPlanned, type Partition } from "../../cluster/infrastructure/effe
 import { describeConsole } from "../../cluster/infrastructure/console-hint.ts";
 import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { PowerControl } from "../../cluster/infrastructure/power-control.ts";
-import { waitUntilWiped, wipeNode } from "../reset/wipe-node.ts";
+import { waitUntilWiped, wipeNode } from "../../cluster/node/wipe-node.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { isContainer } from "../../spec/driver.ts";
 import { poll } from "../../support/poll.ts";

@@ -1,13 +1,13 @@
 import { z } from "zod";
 import { runStep } from "../../support/journal/step.ts";
-import { listRecorded, replaceRecipients } from "../../cluster/backup/protection.ts";
+import { listRecorded, replaceRecipients } from "../../cluster/backup/take/protection.ts";
 import { readProgress, runPhase, saveProgress } from "./progress.ts";
 import { deriveRecipient, findKeysFor } from "../../clients/secrets/age.ts";
 import { reencryptFile } from "../../clients/secrets/encrypted-file.ts";
 import { splitKeys } from "../../clients/secrets/former-keys.ts";
 import { addIdentityKey, findIdentityFile } from "../../clients/secrets/identity.ts";
 import { type CastleContext, resolvePaths } from "../../cluster/context/context.ts";
-import { listStoreFiles, loadUserIdentity } from "../../cluster/context/secret-store.ts";
+import { listStoreFiles, loadUserIdentity } from "../../cluster/secrets/secret-store.ts";
 import { assertBackupsReady, recordSecrets, updateSchedule } from "./backups.ts";
 import { planNothing, remindToCommit, requireRun, type Rotation } from "./rotation.ts";
 

@@ -3,8 +3,8 @@ import { openCheckout } from "../../../test/fixtures/checked-out-cluster.ts";
 import { deriveRecipient } from "../../clients/secrets/age.ts";
 import { PROGRESS_PREFIX } from "../../clients/secrets/store.ts";
 import { readRotatedVolumesKey } from "../../cluster/backup/files/rotated-secrets.ts";
-import { saveProtection } from "../../cluster/backup/protection.ts";
-import { loadUserIdentity } from "../../cluster/context/secret-store.ts";
+import { saveProtection } from "../../cluster/backup/take/protection.ts";
+import { loadUserIdentity } from "../../cluster/secrets/secret-store.ts";
 import { Secret } from "../../support/secret.ts";
 import { assertBackupsReady, openBackupPlace, recordSecrets } from "./backups.ts";
 

@@ -6,8 +6,8 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
 import { Jobs } from "../../clients/kubernetes/model/workload.ts";
-import { readSecrets } from "../../cluster/backup/create-backup.ts";
-import { installSchedule, planProtection } from "../../cluster/backup/install-schedule.ts";
+import { readSecrets } from "../../cluster/backup/take/create-backup.ts";
+import { installSchedule, planProtection } from "../../cluster/backup/schedule/install-schedule.ts";
 import {
   assertCurrentIdentity,
   describeWeakening,
@@ -15,7 +15,7 @@ import {
   type Protection,
   readProtection,
   readSavedProtection,
-} from "../../cluster/backup/protection.ts";
+} from "../../cluster/backup/take/protection.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import {
   queryRunningCluster,
@@ -28,12 +28,16 @@ import type { SecretName, SecretStore } from "../../clients/secrets/store.ts";
 import { poll } from "../../support/poll.ts";
 import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
 import { isInitialized } from "../../cluster/backup/volumes/repository.ts";
-import { readStoredAccess, type ScheduleAccess } from "../../cluster/backup/volumes/schedule/settings.ts";
-import { SCHEDULED } from "../../cluster/backup/volumes/schedule/status.ts";
-import { addStoredAccess, openBackupStorage } from "../../cluster/context/backups.ts";
+import {
+  readStoredAccess,
+  type ScheduleAccess,
+  addStoredAccess,
+} from "../../cluster/backup/location/access.ts";
+import { SCHEDULED } from "../../cluster/backup/schedule/status.ts";
+import { openBackupStorage } from "../../cluster/backup/open-storage.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { loadUserIdentity } from "../../cluster/context/secret-store.ts";
-import { resolveRecipients } from "../../cluster/context/recipients.ts";
+import { loadUserIdentity } from "../../cluster/secrets/secret-store.ts";
+import { resolveRecipients } from "../../cluster/backup/take/recipients.ts";
 
 /** These change who reads the backups and how they are written, so other rotations wait for them. */
 const BLOCKING = ["age-identity", "s3"];

@@ -4,7 +4,11 @@ import type { CastleContext } from "../../cluster/context/context.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { affectNodes, type Effect } from "../../cluster/infrastructure/effects.ts";
 import { runChange } from "../../cluster/change/run-change.ts";
-import { assertDurable, createRotationStore, type KeyLossFlags } from "./durable.ts";
+import {
+  assertDurable,
+  createRotationStore,
+  type KeyLossFlags,
+} from "../../cluster/secrets/durable-store.ts";
 import { readServerVersion } from "../../clients/kubernetes/model/read.ts";
 import { findRotation } from "./rotations.ts";
 import { withClusterApi } from "../../cluster/infrastructure/cluster-access.ts";

@@ -7,9 +7,10 @@ import {
   accessShape,
   readStoredAccess,
   type S3Access,
-} from "../../cluster/backup/volumes/schedule/settings.ts";
-import { readGivenAccess } from "../../cluster/change/backup-schedule.ts";
-import { addAccess, openBackupStorage } from "../../cluster/context/backups.ts";
+  addAccess,
+} from "../../cluster/backup/location/access.ts";
+import { readGivenAccess } from "../../cluster/backup/schedule/update-schedule.ts";
+import { openBackupStorage } from "../../cluster/backup/open-storage.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { assertBackupsReady, recordSecrets, updateSchedule } from "./backups.ts";
 import { planNothing, remindToCommit, requireRun, type Rotation } from "./rotation.ts";

@@ -17,8 +17,8 @@ import {
 } from "../../cluster/backup/volumes/repository.ts";
 import { readWriters, retryLocked } from "../../cluster/backup/volumes/restic-locks.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { findRestic } from "../../cluster/context/programs.ts";
-import { loadUserIdentity } from "../../cluster/context/secret-store.ts";
+import { findRestic } from "../../cluster/tools/programs.ts";
+import { loadUserIdentity } from "../../cluster/secrets/secret-store.ts";
 import { assertBackupsReady, openBackupPlace, recordSecrets, updateSchedule } from "./backups.ts";
 import { planNothing, remindToCommit, requireRun, type Rotation } from "./rotation.ts";
 import { randomBytes } from "node:crypto";

@@ -1,8 +1,8 @@
 import { REPAIR_GUIDE } from "../../clients/secrets/record.ts";
 import { EMPTY, isSameCluster, listChanged, type Version } from "../../clients/secrets/version.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { fetchSecrets, warnIfOutdated } from "../../cluster/context/current-secrets.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { fetchSecrets, warnIfOutdated } from "../../cluster/secrets/current-secrets.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import {
   assertRecovered,

@@ -1,8 +1,8 @@
 import { resolve } from "node:path";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { compareSecrets, findRemoteVersions } from "../../cluster/context/current-secrets.ts";
-import { captureVersion, openLocalHistory } from "../../cluster/context/secret-history.ts";
-import { loadUserIdentity, openSecretStore, openStoreFile } from "../../cluster/context/secret-store.ts";
+import { compareSecrets, findRemoteVersions } from "../../cluster/secrets/current-secrets.ts";
+import { captureVersion, openLocalHistory } from "../../cluster/secrets/secret-history.ts";
+import { loadUserIdentity, openSecretStore, openStoreFile } from "../../cluster/secrets/secret-store.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { type FileStore, readVersions } from "../../clients/secrets/encrypted-file.ts";
 import { fitsInfisical } from "../../clients/secrets/infisical-value.ts";

@@ -2,12 +2,12 @@ import { type ClusterSecret, listCastleSecrets } from "../../clients/kubernetes/
 import { listOwnRecipients, OWN_KEYS } from "../../clients/secrets/own-keys.ts";
 import { SOPS_KEY, sopsRecipient } from "../../clients/secrets/sops.ts";
 import type { SecretName, SecretStore } from "../../clients/secrets/store.ts";
-import { saveExternalVolumes } from "../../cluster/backup/recovery/external-volumes.ts";
-import { withKubernetesApi } from "../../cluster/context/access.ts";
+import { saveExternalVolumes } from "../../cluster/backup/restore/external-volumes.ts";
+import { withKubernetesApi } from "../../cluster/secrets/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { compareSecrets, fetchSecrets } from "../../cluster/context/current-secrets.ts";
-import { findInfrastructure, requireInfrastructure } from "../../cluster/context/infrastructure.ts";
-import { listStoreFiles, openPlainFile, openSecretStore } from "../../cluster/context/secret-store.ts";
+import { compareSecrets, fetchSecrets } from "../../cluster/secrets/current-secrets.ts";
+import { findInfrastructure, requireInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
+import { listStoreFiles, openPlainFile, openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { queryRunningCluster } from "../../cluster/infrastructure/cluster-access.ts";
 import { saveNewCertificates } from "../../cluster/platform/certificates/saved-certificates.ts";
 import { siteIssuer } from "../../manifests/platform/issuers.ts";

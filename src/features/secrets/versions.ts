@@ -5,8 +5,8 @@ import {
   openBackupHistory,
   openLocalHistory,
   warnOfHistory,
-} from "../../cluster/context/secret-history.ts";
-import { loadUserIdentity } from "../../cluster/context/secret-store.ts";
+} from "../../cluster/secrets/secret-history.ts";
+import { loadUserIdentity } from "../../cluster/secrets/secret-store.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { decryptSaved } from "../../clients/secrets/lineage.ts";
 import { listVersionFiles, type VersionFile } from "../../clients/secrets/history.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { createAgreement } from "../../cluster/change/agreement.ts";
 import { withLocalLock } from "../../cluster/change/lock/local-lock.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
-import { readBareSpec } from "../../cluster/context/spec-file.ts";
+import { readBareSpec } from "../../cluster/config/spec-file.ts";
 import { affectNodes, type Effect } from "../../cluster/infrastructure/effects.ts";
 import { castleHome } from "../../cluster/infrastructure/home.ts";
 import { known } from "../../spec/known.ts";

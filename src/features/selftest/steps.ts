@@ -1,5 +1,5 @@
 import { listFactoryReleases } from "../../clients/talos/image-factory.ts";
-import { openCastleParts, planRequiredParts } from "../../cluster/context/parts.ts";
+import { openCastleParts, planRequiredParts } from "../../cluster/tools/parts.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
 import { isBuildable } from "../../parts/part.ts";
 import type { Castle } from "../../spec/castle.ts";

@@ -1,10 +1,10 @@
 import { mkdir } from "node:fs/promises";
 import { z } from "zod";
 import { type CastleContext, type HostContext, resolvePaths } from "../../cluster/context/context.ts";
-import { findInfrastructure } from "../../cluster/context/infrastructure.ts";
-import { labExists } from "../../cluster/context/lab.ts";
-import { findHostProblems, assertNoProblems } from "../../cluster/context/preflight.ts";
-import { parseSpecFile, readSpecFile } from "../../cluster/context/spec-file.ts";
+import { findInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
+import { labExists } from "../../cluster/hypervisor/lab.ts";
+import { findHostProblems, assertNoProblems } from "../../cluster/hypervisor/preflight.ts";
+import { parseSpecFile, readSpecFile } from "../../cluster/config/spec-file.ts";
 import { findOccupants, addressTakenError } from "../../cluster/infrastructure/occupied-addresses.ts";
 import { preflightError } from "../../clients/machines/preflight-error.ts";
 import { known } from "../../spec/known.ts";

@@ -1,6 +1,6 @@
-import { withKubernetesApi } from "../../cluster/context/access.ts";
+import { withKubernetesApi } from "../../cluster/secrets/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { readCertificates } from "../../cluster/platform/certificates/certificate-state.ts";
 
 /** The certificates of the sites, and the others that the cluster requests. */

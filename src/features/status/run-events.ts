@@ -1,6 +1,6 @@
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { findInfrastructure } from "../../cluster/context/infrastructure.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { findInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { readJournal } from "../../support/journal/journal.ts";
 import { homeOf } from "../../cluster/infrastructure/home.ts";
 import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";

@@ -1,13 +1,13 @@
-import { openStatusSources } from "./examination.ts";
-import { examineClaimedData } from "./examine-data.ts";
-import { readCastleStatus, type StatusSources } from "./status.ts";
-import { judgeData } from "../doctor/checks/volume-backups.ts";
-import { addStoredAccess } from "../../cluster/context/backups.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
-import { warnIfOutdated } from "../../cluster/context/current-secrets.ts";
-import { warnOfUntested } from "../../cluster/context/untested-warning.ts";
+import { openStatusSources } from "../../cluster/examination/status/examine.ts";
+import { examineClaimedData } from "../../cluster/examination/status/examine-data.ts";
+import { readCastleStatus, type StatusSources } from "../../cluster/examination/status/status.ts";
+import { judgeData } from "../../cluster/examination/checks/volume-backups.ts";
+import { addStoredAccess } from "../../cluster/backup/location/access.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
+import { warnIfOutdated } from "../../cluster/secrets/current-secrets.ts";
+import { warnOfUntested } from "../../cluster/config/untested-warning.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import type { CastleStatus } from "./documents.ts";
+import type { CastleStatus } from "../../cluster/examination/status/documents.ts";
 
 /** `castle status`. */
 export async function runStatus(context: CastleContext): Promise<CastleStatus> {

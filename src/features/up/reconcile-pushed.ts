@@ -1,9 +1,9 @@
-import { withKubernetesApi } from "../../cluster/context/access.ts";
+import { withKubernetesApi } from "../../cluster/secrets/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { checkSecrets } from "../../cluster/context/current-secrets.ts";
-import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
+import { checkSecrets } from "../../cluster/secrets/current-secrets.ts";
+import { requireInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
 import { closeManifests, openCastleManifests } from "../../cluster/context/manifests.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { reconcile, type Reconciled } from "../../cluster/platform/flux/reconcile.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 

@@ -1,13 +1,13 @@
 import { type CastleContext, labFoldersFor } from "../../cluster/context/context.ts";
-import { checkSecrets } from "../../cluster/context/current-secrets.ts";
-import { assertLabReadable } from "../../cluster/context/lab.ts";
-import { ensureTerraform } from "../../cluster/context/prerequisites.ts";
-import { needsTerraform } from "../../cluster/context/programs.ts";
+import { checkSecrets } from "../../cluster/secrets/current-secrets.ts";
+import { assertLabReadable } from "../../cluster/hypervisor/lab.ts";
+import { ensureTerraform } from "../../cluster/hypervisor/prerequisites.ts";
+import { needsTerraform } from "../../cluster/tools/programs.ts";
 import {
   assertConfigsValid,
   assertNoMistakes,
   validateConfigsIfPossible,
-} from "../../cluster/context/validate-configs.ts";
+} from "../../cluster/config/validate-configs.ts";
 import type { CastleError } from "../../support/errors/castle-error.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import { runStep } from "../../support/journal/step.ts";
@@ -15,11 +15,12 @@ import { readKeptDisks } from "../../lab/kept-data.ts";
 import { assertNoCaRotation } from "../../cluster/infrastructure/ca-rotation.ts";
 import { listLabDifferences } from "../../cluster/infrastructure/lab.ts";
 import { omitMissingImages } from "../../cluster/platform/missing-images.ts";
-import { listCreations, planUp } from "./effects.ts";
-import { type CastlePlan, hasChanges, planCastle, planNewCastle } from "./plan.ts";
-import { assertScheduleHasKey } from "../../cluster/change/backup-schedule.ts";
+import { listCreations, planUp } from "../../cluster/up/effects.ts";
+import { type CastlePlan, hasChanges, planCastle, planNewCastle } from "../../cluster/up/plan.ts";
+import { assertScheduleHasKey } from "../../cluster/backup/schedule/update-schedule.ts";
 import { inspectCastle, type OpenedRun } from "../../cluster/change/change-castle.ts";
-import { type ChangeReview, reviewPlan } from "../../cluster/change/review.ts";
+import type { ChangeReview } from "../../cluster/plan/change-review.ts";
+import { reviewPlan } from "../../cluster/change/review.ts";
 import { reviewValues } from "../../cluster/change/values.ts";
 import { waitForHypervisor } from "../../cluster/change/hypervisor-guards.ts";
 import { assertVersionsAllowed, openVersionGuard } from "../../cluster/change/version-guard.ts";

@@ -1,38 +1,11 @@
-import type { Change, ChangeFlags, Reviewed } from "../../cluster/change/change.ts";
-import { locateUsualFolder } from "../../cluster/context/backup-folder.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { ensurePrerequisites } from "../../cluster/context/prerequisites.ts";
-import { awaitingLogin } from "../../cluster/context/secret-history.ts";
-import { assertSecretsUsable } from "../../cluster/context/secret-store.ts";
-import { assertNoMistakes } from "../../cluster/context/validate-configs.ts";
-import { assertAbsentHaveJoined } from "../../cluster/infrastructure/physical/absent-nodes.ts";
-import type { ChangePlan } from "../../cluster/change/change-plan.ts";
-import { listCreations, planUp } from "./effects.ts";
-import { confirmEmptyEtcd } from "../../cluster/node/lost-etcd.ts";
-import { up, type UpResult } from "./up.ts";
-import { takeRecoveryList } from "../../cluster/context/recovery-list.ts";
-import { addBackedUpVolumes } from "../../cluster/change/lost-disks.ts";
-import { runChange } from "../../cluster/change/run-change.ts";
+import { awaitingLogin } from "../../cluster/secrets/secret-history.ts";
+import { assertNoMistakes } from "../../cluster/config/validate-configs.ts";
+import { listCreations, planUp } from "../../cluster/up/effects.ts";
+import { up } from "../../cluster/up/up.ts";
+import { takeRecoveryList } from "../../cluster/backup/take/recovery-list.ts";
 import { known } from "../../spec/known.ts";
-import { describeEndedSupport, findEndedSupport } from "../../spec/support.ts";
-import { warnings as specWarnings } from "../../spec/warnings.ts";
-import { createConfirmation } from "../../cluster/change/agreement.ts";
-import { collectWarnings, type Warning } from "../../support/journal/warnings.ts";
-import { warnOfTrackedKeys } from "./tracked-keys.ts";
-
-/** For `castle up`, and for every command that ends with it. */
-export interface UpRequest extends ChangeFlags {
-  /** Replace manual changes in castle's folder of the GitOps repository. */
-  readonly overwrite: boolean;
-  readonly installTools: boolean;
-}
-
-export interface CreatedCastle {
-  readonly result: UpResult;
-  readonly warnings: readonly Warning[];
-  /** The physical workers that did not respond. */
-  readonly absent: readonly string[];
-}
+import { type UpRequest, type CreatedCastle, runChangeWithUp } from "../../cluster/up/change-with-up.ts";
 
 /** `castle up`. Its dry run is `runPlan`. */
 export async function runUp(
@@ -54,59 +27,4 @@ export async function runUp(
     },
   );
   return { ...known(created), recovery: await takeRecoveryList(context) };
-}
-
-/**
- * Runs `up`, or a change that ends with it, after a check of everything that it needs on this machine.
- * @param request.agrees to the questions that come up while it runs
- * @returns `created`, unless this is a dry run
- */
-export async function runChangeWithUp<P extends ChangePlan>(
-  context: CastleContext,
-  request: UpRequest & { readonly agrees?: boolean },
-  change: Change<P, UpResult>,
-): Promise<Reviewed<P> & { readonly created: CreatedCastle | undefined }> {
-  const { overwrite, installTools, agrees = false, yes = agrees } = request;
-  const { report, warnings } = collectWarnings(context.report);
-  const collecting = { ...context, report };
-  const failed = new AbortController();
-  const absentNodes = new Set<string>();
-  // The machines boot while the platform's parts are still being built.
-  let platform = Promise.resolve();
-  try {
-    const { plan, review, result } = await runChange(collecting, request, {
-      ...change,
-      effects: [{ kind: "reconcile" }],
-      overwrite,
-      confirm: createConfirmation(collecting, agrees),
-      prepare: async () => {
-        warnOfSpec(collecting);
-        await Promise.all([assertSecretsUsable(collecting), warnOfTrackedKeys(collecting)]);
-        const signal = AbortSignal.any([context.signal, failed.signal]);
-        ({ platform } = await ensurePrerequisites({ ...collecting, signal }, installTools));
-      },
-      apply: async (locked, planned) => {
-        const run = { ...locked, absentNodes, confirmErase: createConfirmation(collecting, yes) };
-        if (planned.replacesEtcd === true) await confirmEmptyEtcd(run);
-        const applied = await change.apply(await addBackedUpVolumes(context, run), planned);
-        await assertAbsentHaveJoined(run);
-        return applied;
-      },
-    });
-    await platform;
-    return { plan, review, created: result && { result, warnings, absent: [...absentNodes] } };
-  } catch (error) {
-    failed.abort();
-    await platform.catch(() => undefined);
-    throw error;
-  }
-}
-
-function warnOfSpec(context: CastleContext): void {
-  const { castle, now, report } = context;
-  const { problem = [] } = locateUsualFolder(context);
-  const versions = { Talos: [castle.talos.version], Kubernetes: [castle.kubernetes.version] };
-  const ended = findEndedSupport(versions, now()).map(describeEndedSupport);
-  for (const { message, hint } of [specWarnings(castle), ended, problem].flat())
-    report({ type: "warning", message, ...(hint === undefined ? {} : { hint }) });
 }

@@ -1,9 +1,9 @@
 import { describeLack, listClaims } from "../../cluster/backup/files/claims.ts";
-import { describeDatabases } from "../../cluster/backup/verify-databases.ts";
-import type { BackupLocation } from "../../cluster/context/backups.ts";
+import { describeDatabases } from "../../cluster/backup/verify/verify-databases.ts";
+import type { BackupLocation } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { findRestic } from "../../cluster/context/programs.ts";
-import { collectProblems } from "../../cluster/context/preflight.ts";
+import { findRestic } from "../../cluster/tools/programs.ts";
+import { collectProblems } from "../../cluster/hypervisor/preflight.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { previewClaims } from "../backup/preview-claims.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
@@ -16,7 +16,7 @@ import {
   type Verification,
   verifyBackup,
 } from "../backup/verify/verify-backup.ts";
-import { takeBackup } from "../../cluster/change/take-backup.ts";
+import { takeBackup } from "../../cluster/backup/take/take-backup.ts";
 import type { BackupTools } from "./options.ts";
 import type { BackupSummary } from "./documents.ts";
 

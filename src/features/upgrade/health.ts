@@ -1,15 +1,15 @@
 import { criticalFinding, type Finding } from "../../manifests/read/finding.ts";
-import { judgeHealth, splitByApplication } from "../doctor/health.ts";
+import { judgeHealth, splitByApplication } from "../../cluster/examination/health.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { tryPoll } from "../../support/poll.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { localKubeconfig } from "../../cluster/infrastructure/client-config.ts";
 import type { ClusterAccess } from "../../cluster/infrastructure/cluster-access.ts";
-import { examineCastle } from "../doctor/examine-castle.ts";
-import { SELF_HEALING_CHECKS } from "../up/health.ts";
+import { examineCastle } from "../../cluster/examination/examine-castle.ts";
+import { SELF_HEALING_CHECKS } from "../../cluster/up/health.ts";
 import { listNodesWithoutDevice } from "./guest-agent.ts";
 import { findFailingUserChecks } from "../../cluster/node/drain/user-checks.ts";
-import type { CheckResult } from "../doctor/documents.ts";
+import type { CheckResult } from "../../cluster/examination/documents.ts";
 
 /** The ID under which the checks from castle.yaml are listed with those of `castle health`. */
 const USER_CHECKS = "upgrade-checks";

@@ -6,7 +6,7 @@ import type { SpecSource } from "../../cluster/node/spec-edit.ts";
 import type { BuildSystem } from "./lab-installer.ts";
 import type { NodeImages } from "./rendered-images.ts";
 import type { SpareContext } from "./spare-worker.ts";
-import type { CheckResult } from "../doctor/documents.ts";
+import type { CheckResult } from "../../cluster/examination/documents.ts";
 
 export interface UpgradeOptions {
   readonly wanted: Partial<Versions>;

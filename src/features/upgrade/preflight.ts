@@ -35,7 +35,7 @@ import { findEtcdChange, pinsEtcd, readEtcdVersions } from "../../cluster/infras
 import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { isOlder } from "../../support/version.ts";
 import { releasesFor } from "./releases.ts";
-import type { CheckResult } from "../doctor/documents.ts";
+import type { CheckResult } from "../../cluster/examination/documents.ts";
 
 /** Required free space in /var: one version's unpacked images, in addition to the current ones. */
 const MIN_FREE_BYTES = 2 * 1024 ** 3;

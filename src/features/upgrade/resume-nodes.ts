@@ -15,7 +15,7 @@ import { powerCycle, restartNode, waitForSystem } from "./restart-node.ts";
 import { bootNewerTalos, describeStranded, findStrandedNodes, restoreQuorum } from "./stranded-nodes.ts";
 import { affectNodes, type Effect } from "../../cluster/infrastructure/effects.ts";
 import { readPowers } from "../../cluster/infrastructure/power-control.ts";
-import { withKubeletRestarts } from "../up/kubelets.ts";
+import { withKubeletRestarts } from "../../cluster/up/kubelets.ts";
 
 type Access = ClusterAccess & { readonly api: KubernetesApi };
 

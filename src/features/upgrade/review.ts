@@ -17,11 +17,11 @@ import { describeRepairs, listRestarts, planResume } from "./resume-nodes.ts";
 import { findPartialSpare, isRemoval, listSpareRemoval, makesRoom, planSpare } from "./spare-worker.ts";
 import { readSpare } from "../../cluster/node/spare-note.ts";
 import { findNoexecVolumes } from "./breakages.ts";
-import type { ChangePlan } from "../../cluster/change/change-plan.ts";
-import { listCreations } from "../up/effects.ts";
+import type { ChangePlan } from "../../cluster/plan/change-plan.ts";
+import { listCreations } from "../../cluster/up/effects.ts";
 import type { Effect } from "../../cluster/infrastructure/effects.ts";
 import type { UpgradeOptions } from "./options.ts";
-import type { CheckResult } from "../doctor/documents.ts";
+import type { CheckResult } from "../../cluster/examination/documents.ts";
 
 /** An upgrade with its effects and obstacles. The dry run and the real run both work from it. */
 export interface UpgradeReview extends ChangePlan {

@@ -1,7 +1,7 @@
 import type { ChangeFlags } from "../../cluster/change/change.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { assertLabVersions } from "../../cluster/context/lab.ts";
-import { assertConfigsValid } from "../../cluster/context/validate-configs.ts";
+import { assertLabVersions } from "../../cluster/hypervisor/lab.ts";
+import { assertConfigsValid } from "../../cluster/config/validate-configs.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { getLab } from "../../spec/lab.ts";
 import { withVersions } from "../../spec/versions.ts";
@@ -13,7 +13,7 @@ import { createUpgradeTools } from "./tools.ts";
 import { reviewUndo, undoUpgrade } from "./undo-upgrade.ts";
 import { upgradeCastle } from "./upgrade.ts";
 import { assertVersionsAllowed } from "../../cluster/change/version-guard.ts";
-import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
+import { requireInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { homeOf } from "../../cluster/infrastructure/home.ts";
 import { requestPause } from "./pause.ts";

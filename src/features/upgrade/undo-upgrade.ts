@@ -32,9 +32,9 @@ import {
   type EtcdDowngrade,
   planEtcdDowngrade,
 } from "./etcd-downgrade.ts";
-import type { ChangePlan } from "../../cluster/change/change-plan.ts";
+import type { ChangePlan } from "../../cluster/plan/change-plan.ts";
 import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
-import { collectProblems } from "../../cluster/context/preflight.ts";
+import { collectProblems } from "../../cluster/hypervisor/preflight.ts";
 import { blockedError } from "./preflight.ts";
 import { assertAccepted } from "./review.ts";
 import { findTupprUpgrades } from "./tuppr.ts";

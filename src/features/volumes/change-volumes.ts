@@ -1,11 +1,11 @@
 import type { ChangeFlags, Reviewed } from "../../cluster/change/change.ts";
-import { withKubernetesApi } from "../../cluster/context/access.ts";
+import { withKubernetesApi } from "../../cluster/secrets/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { fetchSecrets } from "../../cluster/context/current-secrets.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
-import { assertHasStorage } from "../../cluster/context/volumes.ts";
+import { fetchSecrets } from "../../cluster/secrets/current-secrets.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
+import { assertHasStorage } from "../../cluster/backup/volumes/inspect-volumes.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
-import type { ChangePlan } from "../../cluster/change/change-plan.ts";
+import type { ChangePlan } from "../../cluster/plan/change-plan.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { type Overview, readOverview } from "../../cluster/backup/volumes/overview.ts";
 import type { VolumeAccess } from "../../cluster/backup/volumes/stop-workloads.ts";

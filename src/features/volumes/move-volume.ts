@@ -1,10 +1,10 @@
 import { randomBytes } from "node:crypto";
 import { posix } from "node:path";
-import { createFolderStorage } from "../../cluster/backup/files/storage/folder.ts";
-import { checkPlacement } from "../../cluster/backup/recovery/placement.ts";
+import { createFolderStorage } from "../../clients/storage/folder.ts";
+import { checkPlacement } from "../../cluster/backup/restore/placement.ts";
 import { findVolume, type Overview, type Volume } from "../../cluster/backup/volumes/overview.ts";
 import { runRestic } from "../../cluster/backup/volumes/restic.ts";
-import { buildRestoreArguments } from "../../cluster/backup/volumes/restore-source.ts";
+import { buildRestoreArguments } from "../../cluster/backup/restore/open-repository.ts";
 import { type VolumeAccess, withWorkloadsStopped } from "../../cluster/backup/volumes/stop-workloads.ts";
 import type { ChangeFlags } from "../../cluster/change/change.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";

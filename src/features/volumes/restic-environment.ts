@@ -1,8 +1,8 @@
 import { revealVariables, withResticAccess } from "../../cluster/backup/volumes/local-restic.ts";
 import { openWithStore } from "../../cluster/backup/volumes/repository.ts";
-import { openBackupStorage } from "../../cluster/context/backups.ts";
+import { openBackupStorage } from "../../cluster/backup/open-storage.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 
 /** Gives `work` the variables and flags with which restic on this machine opens the repository. They include its key. */
 export async function withResticEnvironment<T>(

@@ -2,21 +2,21 @@ import { find } from "../../clients/kubernetes/model/read.ts";
 import { PersistentVolumeClaims } from "../../clients/kubernetes/model/storage.ts";
 import { awaitCopy, endWaiting } from "../../cluster/backup/files/awaited-copies.ts";
 import { listConsistencyNotes } from "../../cluster/backup/files/consistency.ts";
-import { cancelRestore, planCancellation } from "../../cluster/backup/recovery/cancel-restore.ts";
-import { openVolumeRepository } from "../../cluster/backup/recovery/open-repository.ts";
-import type { RecoveryRun } from "../../cluster/backup/recovery/recovery-run.ts";
-import { type ClaimRequest, planClaimRestore } from "../../cluster/backup/recovery/plan-claim-restore.ts";
-import { restoreClaim } from "../../cluster/backup/recovery/restore-claim.ts";
-import { toRestoreEffect } from "../../cluster/backup/recovery/restore-effects.ts";
-import { planOneRestore, restoreOneVolume } from "../../cluster/backup/recovery/restore-volumes.ts";
+import { cancelRestore, planCancellation } from "../../cluster/backup/restore/cancel-restore.ts";
+import { openVolumeRepository } from "../../cluster/backup/restore/open-repository.ts";
+import type { RecoveryRun } from "../../cluster/backup/restore/recovery-run.ts";
+import { type ClaimRequest, resolveClaimRequest } from "../../cluster/backup/restore/resolve-request.ts";
+import { restoreClaim } from "../../cluster/backup/restore/restore-claim.ts";
+import { toRestoreEffect } from "../../cluster/backup/restore/restore-effects.ts";
+import { planOneRestore, restoreOneVolume } from "../../cluster/backup/restore/restore-volumes.ts";
 import { listVolumes, type Overview } from "../../cluster/backup/volumes/overview.ts";
-import { parseHeldClaim } from "../../cluster/backup/volumes/restore-plan.ts";
+import { parseHeldClaim } from "../../cluster/backup/restore/place-volumes.ts";
 import { findDatabase } from "../../cluster/backup/volumes/selection.ts";
 import { listStoppablePods, type VolumeAccess } from "../../cluster/backup/volumes/stop-workloads.ts";
-import { noteRestores } from "../../cluster/change/backup-copies.ts";
+import { noteRestores } from "../../cluster/backup/restore/backup-copies.ts";
 import type { ChangeFlags } from "../../cluster/change/change.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { assertHasStorage } from "../../cluster/context/volumes.ts";
+import { assertHasStorage } from "../../cluster/backup/volumes/inspect-volumes.ts";
 import { type Effect, isOverwritten } from "../../cluster/infrastructure/effects.ts";
 import { isSameClaim } from "../../cluster/volumes/names.ts";
 import { type Claim, formatClaim } from "../../manifests/platform/storage/layout.ts";
@@ -24,7 +24,7 @@ import { known } from "../../spec/known.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { formatBytes } from "../../support/format.ts";
 import { changeVolumes } from "./change-volumes.ts";
-import { checkSources, openSource } from "./restore-source.ts";
+import { checkSources, findClaimBackup } from "../../cluster/backup/restore/find-claim-backup.ts";
 
 export interface VolumeRestoreOptions extends Pick<ClaimRequest, "as" | "class"> {
   readonly dryRun: boolean;
@@ -38,7 +38,7 @@ export interface VolumeRestoreOptions extends Pick<ClaimRequest, "as" | "class">
 /** Restores one volume from a backup, and returns the plan. @throws CastleError volume/…, backup/… */
 export async function restoreVolume(context: CastleContext, name: string, options: VolumeRestoreOptions) {
   const { from, backup: wanted, dryRun, yes, ...target } = options;
-  let opening: ReturnType<typeof openSource> | undefined;
+  let opening: ReturnType<typeof findClaimBackup> | undefined;
   let written: string | undefined;
   const { plan } = await changeVolumes(
     context,
@@ -49,7 +49,7 @@ export async function restoreVolume(context: CastleContext, name: string, option
       plan: async (access, overview) => {
         const present = listVolumes(overview).map(({ claim }) => claim);
         // Once, so that a newer backup does not replace the one that the user has agreed to.
-        const backup = await (opening ??= openSource(context, name, { from, backup: wanted }, present));
+        const backup = await (opening ??= findClaimBackup(context, name, { from, backup: wanted }, present));
         const request = { ...backup, ...target };
         const method = (await isFolderRestore(access, overview, request))
           ? planFolder(context, overview, request)
@@ -178,7 +178,7 @@ function planFolder(
 }
 
 async function planThroughClaim(access: VolumeAccess, request: ClaimRequest): Promise<Method> {
-  const plan = await planClaimRestore(access, request);
+  const plan = await resolveClaimRequest(access, request);
   const claims = plan.recoveries.map(({ saved }) => saved.claim);
   const { volumeName, storageClassName } = claims[0]?.spec ?? {};
   return {

@@ -11,17 +11,18 @@ import {
   type Volume,
 } from "../../cluster/backup/volumes/overview.ts";
 import { isExcluded, surveyClaims, type SurveyedClaim } from "../../cluster/backup/volumes/selection.ts";
-import { addStoredAccess, listWithinTimeout } from "../../cluster/context/backups.ts";
+import { addStoredAccess } from "../../cluster/backup/location/access.ts";
+import { listWithinTimeout } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
-import { inspectVolumes } from "../../cluster/context/volumes.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
+import { inspectVolumes } from "../../cluster/backup/volumes/inspect-volumes.ts";
 import { SELECTION_HINT } from "../../cluster/volumes/claim-text.ts";
 import { listHostFolders } from "../../cluster/volumes/host-folders.ts";
 import { isSameClaim } from "../../cluster/volumes/names.ts";
 import { formatClaim, STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
 import type { VolumeSelection } from "../../spec/castle.ts";
-import { describeHostFolder } from "../doctor/checks/volume-backups.ts";
-import { describeHold } from "../doctor/checks/volume-holds.ts";
+import { describeHostFolder } from "../../cluster/examination/checks/volume-backups.ts";
+import { describeHold } from "../../cluster/examination/checks/volume-holds.ts";
 import type { ClaimState } from "../../cluster/volumes/documents.ts";
 import type { VolumeRow } from "./documents.ts";
 

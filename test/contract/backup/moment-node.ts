@@ -7,7 +7,7 @@ import { onTestFinished, vi } from "vitest";
 import type { KubernetesApi } from "../../../src/clients/kubernetes/api.ts";
 import { collectOutput } from "../../../src/clients/kubernetes/pod-exec.ts";
 import type { HeldVolume } from "../../../src/cluster/backup/files/contents.ts";
-import { createFolderStorage } from "../../../src/cluster/backup/files/storage/folder.ts";
+import { createFolderStorage } from "../../../src/clients/storage/folder.ts";
 import { TemporaryPods } from "../../../src/cluster/backup/volumes/claims/temporary-pods.ts";
 import { findDiskFolders } from "../../../src/cluster/backup/volumes/disk-folders.ts";
 import {

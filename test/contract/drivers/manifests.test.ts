@@ -8,7 +8,7 @@ import { Namespaces } from "../../../src/clients/kubernetes/model/core.ts";
 import { get } from "../../../src/clients/kubernetes/model/read.ts";
 import { PersistentVolumeClaims, PersistentVolumes } from "../../../src/clients/kubernetes/model/storage.ts";
 import { createObject, patchObject } from "../../../src/clients/kubernetes/model/write.ts";
-import { restoreExternalVolumes } from "../../../src/cluster/backup/recovery/external-volumes.ts";
+import { restoreExternalVolumes } from "../../../src/cluster/backup/restore/external-volumes.ts";
 import { run } from "../../../src/support/run.ts";
 import {
   Claims,

@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { describePlaceholder } from "../../../src/cluster/context/platform-inputs.ts";
+import { describePlaceholder } from "../../../src/cluster/config/platform-inputs.ts";
 import { createPublishHost } from "../../../src/features/publish/publish-target.ts";
 import { parseImageName } from "../../../src/clients/registry/image-name.ts";
 import { homeOf } from "../../../src/cluster/infrastructure/home.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { beforeAll, expect, it } from "vitest";
 import { parse, stringify } from "yaml";
 import { z } from "zod";
-import { rules } from "../../../src/features/doctor/diagnose.ts";
+import { rules } from "../../../src/cluster/examination/diagnose.ts";
 import { poll } from "../../../src/support/poll.ts";
 import { COMMAND_INTERVAL_MS, type CastleCommand } from "../castle-command.ts";
 import { breakCluster } from "./break-cluster.ts";

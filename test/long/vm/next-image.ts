@@ -1,6 +1,6 @@
 import { cp, mkdir, readFile, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { openCastleParts } from "../../../src/cluster/context/parts.ts";
+import { openCastleParts } from "../../../src/cluster/tools/parts.ts";
 import { talosImage } from "../../../src/clients/machines/proxmox/image.ts";
 import type { CastleRun } from "../../../src/cluster/infrastructure/castle-run.ts";
 import type { Infrastructure } from "../../../src/cluster/infrastructure/infrastructure.ts";

@@ -4,7 +4,7 @@ import { mkdir, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { execa } from "execa";
 import { stringify } from "yaml";
-import { provideProgram } from "../../../src/cluster/context/parts.ts";
+import { provideProgram } from "../../../src/cluster/tools/parts.ts";
 import { enterNamespace } from "../../../src/lab/lan/namespace.ts";
 import { hasKvm } from "../../../src/lab/machine/qemu/host.ts";
 import { lanNamespace } from "../../../src/lab/namespaces.ts";

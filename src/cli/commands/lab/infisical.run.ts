@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { dirname, join } from "node:path";
 import { resolvePaths } from "../../../cluster/context/context.ts";
-import { CLIENT_ID, CLIENT_SECRET } from "../../../cluster/context/secret-store.ts";
+import { CLIENT_ID, CLIENT_SECRET } from "../../../cluster/secrets/secret-store.ts";
 import { serveInfisical } from "../../../lab/infisical/server.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
 import type { CommandLine } from "../../context.ts";

@@ -4,7 +4,7 @@ import { describeSize, listCopies, mergeCopies } from "./copies.ts";
 import { readRecords, removeRecord, type StoredCopy, writeRecord } from "./kept-copies.ts";
 import { isSameOrigin, type Origin } from "./origin.ts";
 import { keepsAll, planRetention, type Retention, type RetentionPlan } from "./retention.ts";
-import type { BackupStorage } from "./storage/storage.ts";
+import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { isDescribed, removeBackup, type StoredBackup } from "./stored-backups.ts";
 
 export interface RetentionRun {

@@ -9,7 +9,7 @@ import { joinChunks, splitChunks } from "../../../support/chunks.ts";
 import { Secret } from "../../../support/secret.ts";
 import { type BackupContents, type Manifest, manifestShape } from "./contents.ts";
 import { sha256 } from "../../../support/sha256.ts";
-import { damagedError } from "./snapshot/integrity.ts";
+import { damagedError } from "../../../clients/etcd/integrity.ts";
 
 /*
  * A backup is one file: age around gzip around tar, so that `age -d -i IDENTITY FILE | tar -xz` opens it without castle.

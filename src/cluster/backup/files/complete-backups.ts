@@ -1,7 +1,7 @@
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import type { Secret } from "../../../support/secret.ts";
 import { openStoredBackup, readOrigin } from "./rotated-secrets.ts";
-import type { BackupStorage } from "./storage/storage.ts";
+import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { formatSidecars, isDescribed, type StoredBackup } from "./stored-backups.ts";
 
 /**

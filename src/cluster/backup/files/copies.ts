@@ -3,7 +3,7 @@ import type { HeldVolume } from "./contents.ts";
 import { findLastFull, hasShrunk, nameData } from "./data-loss.ts";
 import { readRecords, type StoredCopy, writeRecord } from "./kept-copies.ts";
 import { isSameOrigin, type Origin } from "./origin.ts";
-import type { BackupStorage } from "./storage/storage.ts";
+import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { isReplaced, readBackups, readFileless, type StoredBackup } from "./stored-backups.ts";
 
 export type { StoredCopy };

@@ -10,7 +10,7 @@ import { backupFileName, originFileName } from "./file-name.ts";
 import { readNewestBackups } from "./newest-backups.ts";
 import { selectOrdered } from "./order.ts";
 import { planRetention, type Retention } from "./retention.ts";
-import { createFolderStorage } from "./storage/folder.ts";
+import { createFolderStorage } from "../../../clients/storage/folder.ts";
 import { formatSidecars, readBackups, type StoredBackup } from "./stored-backups.ts";
 
 const OWN = { cluster: "id", hypervisor: "proxmox:pve1" };

@@ -3,7 +3,7 @@ import { parseJson } from "../../../support/json.ts";
 import { mapLimit } from "../../../support/map-limit.ts";
 import { heldShape } from "./contents.ts";
 import { originShape } from "./origin.ts";
-import type { BackupStorage } from "./storage/storage.ts";
+import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { PARALLEL_READS } from "./stored-backups.ts";
 
 /* NAME.kept, next to the backups, has a file for each snapshot that retention treats differently from its backup. */

@@ -4,7 +4,7 @@ import type { Secret } from "../../../support/secret.ts";
 import { originFileName, parseBackupName, volumesFileName } from "./file-name.ts";
 import { keptFolder } from "./kept-copies.ts";
 import { type BackupPlace, openStoredBackup } from "./rotated-secrets.ts";
-import { readListed } from "./storage/listed-files.ts";
+import { readListed } from "../../../clients/storage/listed-files.ts";
 import { PARALLEL_READS } from "./stored-backups.ts";
 
 const ID = /[\da-f]{64}/g;

@@ -12,7 +12,7 @@ import { completeBackups } from "./complete-backups.ts";
 import { originFileName } from "./file-name.ts";
 import { isSelectable } from "./origin.ts";
 import { planRetention } from "./retention.ts";
-import { createFolderStorage } from "./storage/folder.ts";
+import { createFolderStorage } from "../../../clients/storage/folder.ts";
 import { readBackups, type StoredBackup } from "./stored-backups.ts";
 
 const DAY_MS = 86_400_000;

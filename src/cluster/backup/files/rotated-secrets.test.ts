@@ -8,7 +8,7 @@ import { Secret } from "../../../support/secret.ts";
 import { sealBackup } from "./archive.ts";
 import { backupFileName } from "./file-name.ts";
 import { openStoredBackup, writeRotationRecord } from "./rotated-secrets.ts";
-import { createFolderStorage } from "./storage/folder.ts";
+import { createFolderStorage } from "../../../clients/storage/folder.ts";
 
 const origin = { cluster: "id", hypervisor: "none" };
 

@@ -10,7 +10,7 @@ import { openBackup } from "./archive.ts";
 import type { BackupContents } from "./contents.ts";
 import { parseBackupName } from "./file-name.ts";
 import { isSelectable, nameProxmox, type Origin, originShape } from "./origin.ts";
-import type { BackupStorage } from "./storage/storage.ts";
+import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { openCatalog, readCorrectedDate, storeVerified } from "./stored-backups.ts";
 import { parse } from "yaml";
 

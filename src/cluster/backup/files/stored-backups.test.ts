@@ -6,9 +6,9 @@ import { buffer } from "node:stream/consumers";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { serveOnLoopback } from "../../../../test/fixtures/loopback-server.ts";
 import { Secret } from "../../../support/secret.ts";
-import { createFolderStorage } from "./storage/folder.ts";
-import { createS3Storage } from "./storage/s3/s3.ts";
-import type { BackupStorage } from "./storage/storage.ts";
+import { createFolderStorage } from "../../../clients/storage/folder.ts";
+import { createS3Storage } from "../../../clients/storage/s3/s3.ts";
+import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { storeVerified } from "./stored-backups.ts";
 
 /** Large enough to be streamed, and read back in two parts. */

@@ -8,7 +8,7 @@ import { DEFAULT_CLASS } from "../../volumes/storage-class.ts";
 import type { ClaimRun } from "../volumes/claims/snapshot-claims.ts";
 import { HOST } from "../volumes/claims/temporary-pods.ts";
 import { escapePattern } from "../volumes/restic.ts";
-import { parseHeldClaim } from "../volumes/restore-plan.ts";
+import { parseHeldClaim } from "../restore/place-volumes.ts";
 import { takeSnapshot } from "../volumes/take-snapshot.ts";
 import type { Source } from "./sources.ts";
 

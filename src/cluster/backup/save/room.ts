@@ -4,7 +4,7 @@ import { dirname } from "node:path";
 import { z } from "zod";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { formatBytes } from "../../../support/format.ts";
-import type { BackupStorage } from "../files/storage/storage.ts";
+import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import type { ClaimRun } from "../volumes/claims/snapshot-claims.ts";
 import { runRestic } from "../volumes/restic.ts";
 import type { Source } from "./sources.ts";

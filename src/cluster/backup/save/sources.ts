@@ -21,7 +21,7 @@ import {
 } from "../volumes/claims/snapshot-claims.ts";
 import { HOST } from "../volumes/claims/temporary-pods.ts";
 import { inspectContent } from "../volumes/claims/volume-content.ts";
-import { parseHeldClaim } from "../volumes/restore-plan.ts";
+import { parseHeldClaim } from "../restore/place-volumes.ts";
 import { takeSnapshot } from "../volumes/take-snapshot.ts";
 import { exposeChanges, flushWrites } from "./changed-files.ts";
 import { openOrphanedFolder } from "./orphaned-source.ts";

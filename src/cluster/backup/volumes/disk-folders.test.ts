@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createFolderStorage } from "../files/storage/folder.ts";
+import { createFolderStorage } from "../../../clients/storage/folder.ts";
 import { Secret } from "../../../support/secret.ts";
 import { resticError } from "./restic-errors.ts";
 import { selectSources } from "./disk-folders.ts";

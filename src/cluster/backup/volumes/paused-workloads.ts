@@ -1,13 +1,13 @@
 import { z } from "zod";
-import { EtcdHistory } from "../files/snapshot/history.ts";
-import { extractDatabase } from "../files/snapshot/integrity.ts";
-import { type Message, readStoredObject } from "../files/snapshot/protobuf.ts";
+import { EtcdHistory } from "../../../clients/etcd/history.ts";
+import { extractDatabase } from "../../../clients/etcd/integrity.ts";
+import { type Message, readStoredObject } from "../../../clients/etcd/protobuf.ts";
 import { Leases } from "../../../clients/kubernetes/model/core.ts";
 import { objectPath, type ResourceKind } from "../../../clients/kubernetes/model/kind.ts";
 import { type Api, find, list, remove } from "../../../clients/kubernetes/model/read.ts";
 import { computeDigest } from "../../../support/sha256.ts";
 import { NODE_STATE_PATH, STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
-import { SETTINGS_FOLDER } from "./schedule/settings.ts";
+import { SETTINGS_FOLDER } from "../schedule/settings.ts";
 
 /*
  * The provisioner and scheduled backups must not run on a restored etcd until the disks match it. Their pods start as

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { type BackupPlace, openStoredBackup, readRotatedVolumesKey } from "../files/rotated-secrets.ts";
-import type { BackupStorage } from "../files/storage/storage.ts";
-import { assertNoEndpointPath } from "../files/storage/s3/s3.ts";
+import type { BackupStorage } from "../../../clients/storage/storage.ts";
+import { assertNoEndpointPath } from "../../../clients/storage/s3/s3.ts";
 import { readBackups } from "../files/stored-backups.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { FULL_HINT } from "../files/storage/storage.ts";
+import { FULL_HINT } from "../../../clients/storage/storage.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { parseJson } from "../../../support/json.ts";
 import { areaPath } from "../../../manifests/platform/storage/layout.ts";

@@ -2,7 +2,7 @@ import { mkdtemp, readdir, rm, utimes } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { createFolderStorage } from "../files/storage/folder.ts";
+import { createFolderStorage } from "../../../clients/storage/folder.ts";
 import { Secret } from "../../../support/secret.ts";
 import { listIds } from "./repository.ts";
 import { RESTIC_EXIT, resticError } from "./restic-errors.ts";

@@ -1,6 +1,6 @@
 import { setImmediate } from "node:timers/promises";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { createFolderStorage } from "../files/storage/folder.ts";
+import { createFolderStorage } from "../../../clients/storage/folder.ts";
 import { Secret } from "../../../support/secret.ts";
 import { watchOutput } from "./restic.ts";
 

@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { Duplex, PassThrough } from "node:stream";
 import { z } from "zod";
-import { FREE_SPACE, isFull } from "../files/storage/folder.ts";
+import { FREE_SPACE, isFull } from "../../../clients/storage/folder.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";

@@ -7,7 +7,7 @@ import { type ClaimRun, type MountedVolume, mountVolume } from "./claims/snapsho
 import { BACKUP_COMMAND, listBackupHolds } from "./holds.ts";
 import type { LiveVolume, MomentRun } from "./point-in-time/live-volume.ts";
 import { type MomentResult, readMoment } from "./point-in-time/read-moment.ts";
-import { parseHeldClaim } from "./restore-plan.ts";
+import { parseHeldClaim } from "../restore/place-volumes.ts";
 import { type Hook, withHooks } from "./run-hooks.ts";
 import { withWorkloadsStopped } from "./stop-workloads.ts";
 import { explainMissing } from "./take-snapshot.ts";

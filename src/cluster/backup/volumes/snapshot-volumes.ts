@@ -24,7 +24,7 @@ import { openMomentRun } from "./point-in-time/live-volume.ts";
 import type { MomentResult } from "./point-in-time/read-moment.ts";
 import { findUnsharedMoments } from "./point-in-time/shared-moments.ts";
 import { prepareRepository } from "./repository-upkeep.ts";
-import { parseHeldClaim } from "./restore-plan.ts";
+import { parseHeldClaim } from "../restore/place-volumes.ts";
 import { type GroupRun, snapshotGroup } from "./snapshot-group.ts";
 import { explainMissing, type SnapshotRun, type Snapshots } from "./take-snapshot.ts";
 

@@ -1,5 +1,5 @@
 import { parseAllDocuments } from "yaml";
-import type { Keys } from "../../backup/files/snapshot/history.ts";
+import type { Keys } from "../../../clients/etcd/history.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { Castle, Network } from "../../../spec/castle.ts";
 import { CILIUM_MARK } from "../../../clients/talos/patches.ts";

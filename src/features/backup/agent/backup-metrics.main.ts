@@ -1,10 +1,6 @@
 // Serves the outcome of scheduled backups to Prometheus.
 import { createServer } from "node:http";
-import {
-  formatMetrics,
-  METRICS_PORT,
-  readScheduleStatus,
-} from "../../../cluster/backup/volumes/schedule/status.ts";
+import { formatMetrics, METRICS_PORT, readScheduleStatus } from "../../../cluster/backup/schedule/status.ts";
 import { openClusterApi } from "./cluster-api.ts";
 
 const TIMEOUT_MS = 8_000;

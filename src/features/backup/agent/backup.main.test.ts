@@ -3,8 +3,8 @@ import { text } from "node:stream/consumers";
 import { afterEach, expect, it, onTestFinished, vi } from "vitest";
 import { serveOnLoopback } from "../../../../test/fixtures/loopback-server.ts";
 import { refusal, StubApi, type StubResponse } from "../../../../test/fixtures/stub-api.ts";
-import type { ScheduleSettings } from "../../../cluster/backup/volumes/schedule/settings.ts";
-import { readSettings, takeScheduledBackup } from "../../../cluster/backup/scheduled-backup.ts";
+import type { ScheduleSettings } from "../../../cluster/backup/schedule/settings.ts";
+import { readSettings, takeScheduledBackup } from "../../../cluster/backup/schedule/scheduled-backup.ts";
 import { JOB_RECEIVERS } from "../../../spec/receivers.ts";
 import { openClusterApi } from "./cluster-api.ts";
 
@@ -14,7 +14,7 @@ vi.mock("node:fs/promises", async (original) => {
     path === "/dev/termination-log" ? undefined : files.writeFile(path, ...rest);
   return { ...files, writeFile: vi.fn<typeof writeFile>(write) };
 });
-vi.mock("../../../cluster/backup/scheduled-backup.ts");
+vi.mock("../../../cluster/backup/schedule/scheduled-backup.ts");
 vi.mock("./cluster-api.ts");
 
 const SECRET_KEY = "hunter2hunter2";

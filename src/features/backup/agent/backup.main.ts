@@ -9,16 +9,16 @@ import {
 } from "../../../cluster/backup/files/ping.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { StepEvent } from "../../../support/journal/step.ts";
-import { TEST_LOCATION, testLocation } from "../../../cluster/backup/volumes/schedule/location-test.ts";
-import { openStorage, readSettings, takeScheduledBackup } from "../../../cluster/backup/scheduled-backup.ts";
-import { Secret } from "../../../support/secret.ts";
+import { TEST_LOCATION, testLocation } from "../../../cluster/backup/schedule/location-test.ts";
 import {
-  SETTINGS_FOLDER,
-  TEST_PING,
-  TEST_RECEIVERS,
-} from "../../../cluster/backup/volumes/schedule/settings.ts";
-import { notify } from "../../../cluster/backup/volumes/schedule/notification.ts";
-import { Notifier } from "../../../cluster/backup/volumes/schedule/notifier.ts";
+  openStorage,
+  readSettings,
+  takeScheduledBackup,
+} from "../../../cluster/backup/schedule/scheduled-backup.ts";
+import { Secret } from "../../../support/secret.ts";
+import { SETTINGS_FOLDER, TEST_PING, TEST_RECEIVERS } from "../../../cluster/backup/schedule/settings.ts";
+import { notify } from "../../../cluster/backup/schedule/notification.ts";
+import { Notifier } from "../../../cluster/backup/schedule/notifier.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { describeIncomplete, type WrittenBackup } from "../../../cluster/backup/volumes/write-backup.ts";
 import { openClusterApi } from "./cluster-api.ts";

@@ -1,8 +1,8 @@
 import { chmod, lchown, lstat, mkdir, readdir, rename, rm } from "node:fs/promises";
 import { basename, join, posix } from "node:path";
 import { z } from "zod";
-import { runLocalRestic } from "../../../cluster/backup/verify-volumes.ts";
-import { parseHeldClaim } from "../../../cluster/backup/volumes/restore-plan.ts";
+import { runLocalRestic } from "../../../cluster/backup/verify/verify-volumes.ts";
+import { parseHeldClaim } from "../../../cluster/backup/restore/place-volumes.ts";
 import { volumePath } from "../../../manifests/platform/storage/layout.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../support/errors/failure.ts";

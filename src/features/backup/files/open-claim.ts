@@ -8,21 +8,17 @@ import {
 import { isSelectable, sortByOrigin } from "../../../cluster/backup/files/origin.ts";
 import { readOrigin } from "../../../cluster/backup/files/rotated-secrets.ts";
 import { readBackups } from "../../../cluster/backup/files/stored-backups.ts";
-import { openRestoreSource } from "../../../cluster/backup/volumes/restore-source.ts";
-import {
-  addStoredAccess,
-  decryptBackup,
-  findBackup,
-  findBackupFile,
-} from "../../../cluster/context/backups.ts";
+import { openRestoreSource } from "../../../cluster/backup/restore/open-repository.ts";
+import { addStoredAccess } from "../../../cluster/backup/location/access.ts";
+import { decryptBackup, findBackup, findBackupFile } from "../../../cluster/backup/find-backups.ts";
 import type { HostContext } from "../../../cluster/context/context.ts";
-import { findRestic } from "../../../cluster/context/programs.ts";
-import { openSecretStore } from "../../../cluster/context/secret-store.ts";
-import { readBareSpec } from "../../../cluster/context/spec-file.ts";
+import { findRestic } from "../../../cluster/tools/programs.ts";
+import { openSecretStore } from "../../../cluster/secrets/secret-store.ts";
+import { readBareSpec } from "../../../cluster/config/spec-file.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { exists } from "../../../support/exists.ts";
 import { listCandidates } from "./list-candidates.ts";
-import { selectHeld } from "../../volumes/restore-source.ts";
+import { selectHeld } from "../../../cluster/backup/restore/find-claim-backup.ts";
 import { openListing } from "../list-backups.ts";
 
 export interface ClaimOptions {

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { REGISTRY, type Keys } from "../../../cluster/backup/files/snapshot/history.ts";
+import { REGISTRY, type Keys } from "../../../clients/etcd/history.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
 import { type KubernetesApi, withApi } from "../../../clients/kubernetes/api.ts";

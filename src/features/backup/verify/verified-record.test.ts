@@ -6,8 +6,8 @@ import { deriveRecipient, generateKey } from "../../../clients/secrets/age.ts";
 import { sealBackup } from "../../../cluster/backup/files/archive.ts";
 import type { BackupVolumes } from "../../../cluster/backup/files/contents.ts";
 import { readBackups, writeProof } from "../../../cluster/backup/files/stored-backups.ts";
-import { openBackupStorage } from "../../../cluster/context/backups.ts";
-import { loadUserIdentity } from "../../../cluster/context/secret-store.ts";
+import { openBackupStorage } from "../../../cluster/backup/open-storage.ts";
+import { loadUserIdentity } from "../../../cluster/secrets/secret-store.ts";
 import type { Secret } from "../../../support/secret.ts";
 import { isVerified, type Verification, verifyBackup } from "./verify-backup.ts";
 

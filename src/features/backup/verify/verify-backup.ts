@@ -1,35 +1,35 @@
 import { type BackupClaim, describeOmitted, listClaims } from "../../../cluster/backup/files/claims.ts";
 import type { BackupContents } from "../../../cluster/backup/files/contents.ts";
 import { openStoredBackup } from "../../../cluster/backup/files/rotated-secrets.ts";
-import type { EtcdHistory } from "../../../cluster/backup/files/snapshot/history.ts";
-import { createSnapshotApi } from "../../../cluster/backup/files/snapshot/objects.ts";
-import type { BackupStorage } from "../../../cluster/backup/files/storage/storage.ts";
+import type { EtcdHistory } from "../../../clients/etcd/history.ts";
+import { createSnapshotApi } from "../../../clients/etcd/objects.ts";
+import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import {
   findLastDrill,
   readBackups,
   removeProof,
   writeProof,
 } from "../../../cluster/backup/files/stored-backups.ts";
-import { type BackupLocation, readBackup } from "../../../cluster/context/backups.ts";
+import { type BackupLocation, readBackup } from "../../../cluster/backup/find-backups.ts";
 import type { CastleContext, HostContext } from "../../../cluster/context/context.ts";
-import { findRestic } from "../../../cluster/context/programs.ts";
-import { loadUserIdentity } from "../../../cluster/context/secret-store.ts";
+import { findRestic } from "../../../cluster/tools/programs.ts";
+import { loadUserIdentity } from "../../../cluster/secrets/secret-store.ts";
 import { type ObjectsVerification, verifyObjects } from "./verify-objects.ts";
-import { verifyVolumes, type VolumesVerification } from "../../../cluster/backup/verify-volumes.ts";
-import { parseHistory } from "../../../cluster/backup/read-etcd.ts";
+import { verifyVolumes, type VolumesVerification } from "../../../cluster/backup/verify/verify-volumes.ts";
+import { parseHistory } from "../../../cluster/backup/take/read-etcd.ts";
 import { castleHome } from "../../../cluster/infrastructure/home.ts";
 import { sha256 } from "../../../support/sha256.ts";
-import { openRestoreSource } from "../../../cluster/backup/volumes/restore-source.ts";
+import { openRestoreSource } from "../../../cluster/backup/restore/open-repository.ts";
 import { createThrowawaySpec, withThrowawayCastle } from "./throwaway-castle.ts";
 import { minorOf, type Versions } from "../../../spec/versions.ts";
-import { listRequiredParts, openCastleParts } from "../../../cluster/context/parts.ts";
+import { listRequiredParts, openCastleParts } from "../../../cluster/tools/parts.ts";
 import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
 import { findKernelProblems, hostKernel } from "../../../lab/host-kernel.ts";
 import { isOptional } from "../../../parts/part.ts";
 import { findReleases } from "../../../parts/releases.ts";
 import { listForeignVolumes } from "../../../cluster/volumes/foreign.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { offerTools } from "../../../cluster/context/prerequisites.ts";
+import { offerTools } from "../../../cluster/hypervisor/prerequisites.ts";
 import { sqliteTool } from "../../../parts/tool-requirements.ts";
 import type { DrilledApplication } from "../documents.ts";
 

@@ -1,20 +1,20 @@
 import type { BackupContents } from "../../../cluster/backup/files/contents.ts";
-import { type Difference, compareRestored } from "../../../cluster/backup/files/snapshot/difference.ts";
+import { type Difference, compareRestored } from "../../../clients/etcd/difference.ts";
 import { runStep } from "../../../support/journal/step.ts";
 import { controlPlanes } from "../../../spec/control-planes.ts";
 import type { Secret } from "../../../support/secret.ts";
 import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
 import { PhysicalInstaller } from "../../../cluster/infrastructure/physical/installer.ts";
 import { bootstrapOnce } from "../../../cluster/node/bootstrap.ts";
-import { configureNode } from "../../up/configure-node.ts";
-import { JoinQueue } from "../../up/join-queue.ts";
+import { configureNode } from "../../../cluster/up/configure-node.ts";
+import { JoinQueue } from "../../../cluster/up/join-queue.ts";
 import { getNodeConfig, ensureIdentity } from "../../../cluster/node/identity.ts";
 import { localKubeconfig } from "../../../cluster/infrastructure/client-config.ts";
-import { waitForApi, fetchKubeconfig } from "../../up/kubernetes.ts";
+import { waitForApi, fetchKubeconfig } from "../../../cluster/up/kubernetes.ts";
 import { ensureMachines } from "../../../cluster/infrastructure/machines.ts";
 import { NodeClients } from "../../../cluster/infrastructure/node-clients.ts";
 import { waitForVoters } from "../../../cluster/node/etcd-voters.ts";
-import { parseHistory, readEtcd } from "../../../cluster/backup/read-etcd.ts";
+import { parseHistory, readEtcd } from "../../../cluster/backup/take/read-etcd.ts";
 import { type ServedObjects, listServedObjects, waitUntilReady } from "./served-objects.ts";
 import { toSecretValues } from "./throwaway-castle.ts";
 

@@ -1,11 +1,11 @@
-import { REGISTRY } from "../../../cluster/backup/files/snapshot/history.ts";
-import { decryptBackup, findBackup, findBackupFile } from "../../../cluster/context/backups.ts";
+import { REGISTRY } from "../../../clients/etcd/history.ts";
+import { decryptBackup, findBackup, findBackupFile } from "../../../cluster/backup/find-backups.ts";
 import type { CastleContext } from "../../../cluster/context/context.ts";
-import { formatSudo } from "../../../cluster/context/lab.ts";
+import { formatSudo } from "../../../cluster/hypervisor/lab.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { runStep } from "../../../support/journal/step.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
-import { parseHistory } from "../../../cluster/backup/read-etcd.ts";
+import { parseHistory } from "../../../cluster/backup/take/read-etcd.ts";
 import { reportTwin } from "../../rehearsal/run-twin.ts";
 import { planTwin, type Twin, withTwin } from "../../rehearsal/twin.ts";
 import { reviewAdmission } from "./admission.ts";

@@ -1,5 +1,5 @@
-import { type Keys, REGISTRY } from "../../../cluster/backup/files/snapshot/history.ts";
-import { Message } from "../../../cluster/backup/files/snapshot/protobuf.ts";
+import { type Keys, REGISTRY } from "../../../clients/etcd/history.ts";
+import { Message } from "../../../clients/etcd/protobuf.ts";
 import { type Manifest, manifestOf } from "../../../manifests/read/objects/manifest.ts";
 import { parseJson } from "../../../support/json.ts";
 

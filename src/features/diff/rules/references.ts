@@ -11,7 +11,7 @@ import { isReplicated } from "../../../manifests/read/objects/flux-objects.ts";
 import { listReferences } from "../../../manifests/read/objects/pod-references.ts";
 import { asText } from "../../../spec/config-tree.ts";
 import type { Deletions } from "../data/deletions.ts";
-import { isIdle } from "../../doctor/rules/pod-security.ts";
+import { isIdle } from "../../../cluster/examination/rules/pod-security.ts";
 import type { Problem } from "../documents.ts";
 import { formatObject, identify } from "../owner.ts";
 import { toProvided } from "../render/variable-sources.ts";

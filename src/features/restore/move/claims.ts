@@ -1,5 +1,5 @@
 import type { HeldVolume } from "../../../cluster/backup/files/contents.ts";
-import { listUserDisks } from "../../../cluster/backup/recovery/claim-folders.ts";
+import { listUserDisks } from "../../../cluster/backup/restore/claim-folders.ts";
 import type { LocatedVolume } from "../../../cluster/volumes/locations.ts";
 import { STORAGE_CLASS } from "../../../manifests/platform/storage/layout.ts";
 import type { Castle, CastleNode } from "../../../spec/castle.ts";

@@ -4,7 +4,7 @@ import { listWorkloadNodes } from "../../../spec/workload-nodes.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { formatBytes } from "../../../support/format.ts";
 import { groupBy } from "../../../support/group-by.ts";
-import type { SnapshotPod } from "../../../cluster/backup/files/snapshot/pods.ts";
+import type { SnapshotPod } from "../../../cluster/backup/files/saved-pods.ts";
 import type { VolumeLayout } from "../empty-claims.ts";
 import { DEGRADED_SETTING, type LonghornObjects } from "../storage/longhorn-objects.ts";
 import { type ClaimPlace, getCapacity, measure } from "./claims.ts";

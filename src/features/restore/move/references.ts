@@ -1,5 +1,5 @@
-import type { Keys } from "../../../cluster/backup/files/snapshot/history.ts";
-import { readStoredObject } from "../../../cluster/backup/files/snapshot/protobuf.ts";
+import type { Keys } from "../../../clients/etcd/history.ts";
+import { readStoredObject } from "../../../clients/etcd/protobuf.ts";
 import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
 import { asMapping, getAt, getList } from "../../../spec/config-tree.ts";
 import { parseJson } from "../../../support/json.ts";

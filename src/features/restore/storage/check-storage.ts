@@ -1,5 +1,5 @@
 /* What storage systems do when their objects are older than their disks: docs/concepts/decisions/restore-and-storage-systems.md. */
-import type { Keys } from "../../../cluster/backup/files/snapshot/history.ts";
+import type { Keys } from "../../../clients/etcd/history.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { Keys } from "../../../cluster/backup/files/snapshot/history.ts";
+import type { Keys } from "../../../clients/etcd/history.ts";
 import { flag, objectShape, text } from "../../../clients/kubernetes/model/meta.ts";
 import { readStored, type Stored } from "./stored-objects.ts";
 

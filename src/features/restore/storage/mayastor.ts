@@ -1,5 +1,5 @@
-import { type Keys, REGISTRY } from "../../../cluster/backup/files/snapshot/history.ts";
-import { createSnapshotApi } from "../../../cluster/backup/files/snapshot/objects.ts";
+import { type Keys, REGISTRY } from "../../../clients/etcd/history.ts";
+import { createSnapshotApi } from "../../../clients/etcd/objects.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { type ForeignVolume, listAllVolumes } from "../../../cluster/volumes/foreign.ts";
 import { joinClaims } from "./longhorn.ts";

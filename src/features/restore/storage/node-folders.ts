@@ -8,7 +8,7 @@ import { isContainer } from "../../../spec/driver.ts";
 import { listUserPatches } from "../../../spec/patch-translation.ts";
 import type { TalosClient } from "../../../clients/talos/client.ts";
 import { readModifiedTimes, readNodeFile } from "../../../clients/talos/files.ts";
-import { listSurvivingMounts } from "../../../cluster/change/disk-layout.ts";
+import { listSurvivingMounts } from "../../../cluster/backup/loss/disk-layout.ts";
 import type { RestoreTargets, SurveyedNode } from "../survey-nodes.ts";
 
 const EPHEMERAL = "/var";

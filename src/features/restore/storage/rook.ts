@@ -1,6 +1,6 @@
 import { z } from "zod";
-import type { Keys } from "../../../cluster/backup/files/snapshot/history.ts";
-import { createSnapshotApi } from "../../../cluster/backup/files/snapshot/objects.ts";
+import type { Keys } from "../../../clients/etcd/history.ts";
+import { createSnapshotApi } from "../../../clients/etcd/objects.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { flag, objectShape, text } from "../../../clients/kubernetes/model/meta.ts";
 import { Pods } from "../../../clients/kubernetes/model/pod.ts";

@@ -1,5 +1,5 @@
 import type { z } from "zod";
-import { type Keys, REGISTRY } from "../../../cluster/backup/files/snapshot/history.ts";
+import { type Keys, REGISTRY } from "../../../clients/etcd/history.ts";
 import { omitAt, setAt } from "../../../spec/config-tree.ts";
 
 /** A custom resource in a snapshot. */

@@ -9,7 +9,7 @@ import {
   readGitAccess,
 } from "../../../cluster/platform/gitops/git-access.ts";
 import { runStep } from "../../../support/journal/step.ts";
-import { readSecrets } from "../../../cluster/backup/create-backup.ts";
+import { readSecrets } from "../../../cluster/backup/take/create-backup.ts";
 import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
 import type { PlatformEndpoints } from "../../../cluster/infrastructure/infrastructure.ts";
 import { switchFluxLogin } from "./git-secrets.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { FLUX_RELEASE, listPinnedModules } from "../../../../scripts/platform-modules.ts";
-import { refusedObject } from "../../../features/doctor/rules/refused-object.ts";
+import { refusedObject } from "../../../cluster/examination/rules/refused-object.ts";
 import type { ManifestInput } from "../objects/input.ts";
 import { readYaml } from "../objects/manifest.ts";
 import { platformSchema } from "./schema.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { refusedObject } from "../../../features/doctor/rules/refused-object.ts";
+import { refusedObject } from "../../../cluster/examination/rules/refused-object.ts";
 import { readYaml } from "../objects/manifest.ts";
 import { typeRules } from "./rules.ts";
 import { kubernetesSchema } from "./schema.ts";

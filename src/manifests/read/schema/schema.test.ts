@@ -1,5 +1,5 @@
 import { describe, expect, it, test } from "vitest";
-import { diagnose } from "../../../features/doctor/diagnose.ts";
+import { diagnose } from "../../../cluster/examination/diagnose.ts";
 import { readYaml } from "../objects/manifest.ts";
 
 function judged(yaml: string): string[] {

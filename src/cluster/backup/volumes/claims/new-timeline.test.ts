@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { execa } from "execa";
 import { expect, it } from "vitest";
 import { writeFolder } from "../../../../../test/fixtures/doctor-files.ts";
-import { createFolderStorage } from "../../files/storage/folder.ts";
+import { createFolderStorage } from "../../../../clients/storage/folder.ts";
 import { buildNewTimeline, reserveTimeline } from "./new-timeline.ts";
 
 it("never gives a database the same timeline twice, whatever its Cluster remembers", async () => {

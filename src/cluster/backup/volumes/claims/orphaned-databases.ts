@@ -5,7 +5,7 @@ import { PersistentVolumeClaims } from "../../../../clients/kubernetes/model/sto
 import type { Disk } from "../../../volumes/inventory.ts";
 import { type Claim, STORAGE_CLASS } from "../../../../manifests/platform/storage/layout.ts";
 import { runInMover } from "../../../volumes/mover.ts";
-import { parseHeldClaim } from "../restore-plan.ts";
+import { parseHeldClaim } from "../../restore/place-volumes.ts";
 import type { VolumeAccess } from "../stop-workloads.ts";
 import { CLAIM_ROLE, INSTANCE, INSTANCE_ROLE } from "./base-backup.ts";
 import { createClaim } from "./definitions.ts";

@@ -8,7 +8,7 @@ import type { LiveVolume } from "../point-in-time/live-volume.ts";
 import { findFolder, isOnDataDisk } from "../../../volumes/foreign.ts";
 import { listRecoveries } from "../holds.ts";
 import { formatClaim, volumePath } from "../../../../manifests/platform/storage/layout.ts";
-import { parseHeldClaim } from "../restore-plan.ts";
+import { parseHeldClaim } from "../../restore/place-volumes.ts";
 import { explainTemporary, isFileShare, type SurveyedClaim } from "../selection.ts";
 import { type SnapshotRun, type Snapshots, takeSnapshot } from "../take-snapshot.ts";
 import { type Database, listDatabases } from "./base-backup.ts";

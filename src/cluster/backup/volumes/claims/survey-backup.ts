@@ -1,8 +1,8 @@
 import { NO_CLAIM } from "../../files/claims.ts";
 import type { BackupVolumes, Manifest } from "../../files/contents.ts";
-import { EtcdHistory } from "../../files/snapshot/history.ts";
-import { extractDatabase } from "../../files/snapshot/integrity.ts";
-import { createSnapshotApi } from "../../files/snapshot/objects.ts";
+import { EtcdHistory } from "../../../../clients/etcd/history.ts";
+import { extractDatabase } from "../../../../clients/etcd/integrity.ts";
+import { createSnapshotApi } from "../../../../clients/etcd/objects.ts";
 import { CastleError } from "../../../../support/errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../../../support/errors/failure.ts";
 import { type Node, Nodes } from "../../../../clients/kubernetes/model/core.ts";

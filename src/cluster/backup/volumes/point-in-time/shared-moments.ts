@@ -1,7 +1,7 @@
 import type { Pod } from "../../../../clients/kubernetes/model/pod.ts";
 import { groupBy } from "../../../../support/group-by.ts";
 import type { HeldVolume } from "../../files/contents.ts";
-import { parseHeldClaim } from "../restore-plan.ts";
+import { parseHeldClaim } from "../../restore/place-volumes.ts";
 import { describeWriter } from "./writers.ts";
 
 /** The pods around a backup. One may have started meanwhile. */

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { StubApi } from "../../../../../test/fixtures/stub-api.ts";
 import { Pods } from "../../../../clients/kubernetes/model/pod.ts";
 import { Secret } from "../../../../support/secret.ts";
-import { createFolderStorage } from "../../files/storage/folder.ts";
+import { createFolderStorage } from "../../../../clients/storage/folder.ts";
 import { listLocationServers } from "./location-servers.ts";
 import { describeWriter } from "./writers.ts";
 

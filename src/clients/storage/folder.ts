@@ -1,0 +1,68 @@
+import { createReadStream } from "node:fs";
+import { readdir, readFile, rm, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { abortAfter } from "../../support/abort-after.ts";
+import { CHUNK_BYTES, joinChunks } from "../../support/chunks.ts";
+import { interruptible } from "../../support/interruptible.ts";
+import { mapLimit } from "../../support/map-limit.ts";
+import { writeFileAtomic } from "../../support/write-file.ts";
+import { type BackupStorage, type ByteRange, lateError } from "./storage.ts";
+
+export const FREE_SPACE = "castle backup prune frees space there; --keep N keeps fewer backups";
+
+export function isFull({ message }: Error): boolean {
+  return /no space left on device|quota exceeded|EDQUOT/i.test(message);
+}
+
+const PARALLEL_STATS = 64;
+
+/**
+ * A folder, made with mode 0700 by the first backup; files of mode 0600.
+ * @param deadline milliseconds for each read, because a mounted share may hang
+ */
+export function createFolderStorage(folder: string, deadline?: number): BackupStorage {
+  const limit = <T>(work: Promise<T>): Promise<T> => {
+    if (deadline === undefined) return work;
+    const signal = abortAfter(undefined, deadline);
+    return interruptible(signal, work).catch((error: unknown) => {
+      throw signal.aborted ? lateError(deadline) : error;
+    });
+  };
+  const toPlaceError = (work: string) => (cause: NodeJS.ErrnoException) => {
+    throw new CastleError("backup/place", {
+      message: `${folder} cannot be ${work}: ${cause.message}`,
+      hint: isFull(cause) ? FREE_SPACE : "choose another location: castle backup --to FOLDER",
+      cause,
+    });
+  };
+  const ignoreMissing = (error: NodeJS.ErrnoException) =>
+    error.code === "ENOENT" ? undefined : toPlaceError("read")(error);
+  return {
+    description: folder,
+    location: { folder },
+    list: async (subfolder = "") => {
+      const names = await limit(readdir(join(folder, subfolder)).catch(ignoreMissing));
+      const items = await mapLimit(names ?? [], PARALLEL_STATS, async (name) => {
+        const found = await limit(stat(join(folder, subfolder, name)).catch(() => undefined));
+        if (found?.isFile() !== true) return [];
+        return [{ name, bytes: found.size, modified: found.mtimeMs, tag: `${found.ino} ${found.ctimeMs}` }];
+      });
+      return items.flat();
+    },
+    read: (name, range) => limit(readContent(join(folder, name), range).catch(ignoreMissing)),
+    write: (name, content) => writeFileAtomic(join(folder, name), content).catch(toPlaceError("written")),
+    remove: (name) => rm(join(folder, name), { force: true }).catch(toPlaceError("written")),
+  };
+}
+
+/** `readFile` refuses 2 GiB and more. */
+async function readContent(path: string, range: ByteRange | undefined): Promise<Buffer> {
+  const stream = (bytes: number) =>
+    joinChunks(createReadStream(path, { ...range, highWaterMark: CHUNK_BYTES }), bytes);
+  if (range !== undefined) return stream(range.end - range.start + 1);
+  return readFile(path).catch(async (error: NodeJS.ErrnoException) => {
+    if (error.code !== "ERR_FS_FILE_TOO_LARGE") throw error;
+    return stream((await stat(path)).size);
+  });
+}

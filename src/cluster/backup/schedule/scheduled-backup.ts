@@ -1,0 +1,169 @@
+import { readFile, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { z } from "zod";
+import { dateBackup } from "../files/date-backup.ts";
+import { createS3Storage, parseS3Address } from "../../../clients/storage/s3/s3.ts";
+import { parseSftpAddress } from "../../../clients/storage/sftp/address.ts";
+import { createSftpStorage } from "../../../clients/storage/sftp/sftp.ts";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import { isFailure } from "../../../support/errors/failure.ts";
+import { runStep } from "../../../support/journal/step.ts";
+import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
+import { Nodes } from "../../../clients/kubernetes/model/core.ts";
+import { objectPath } from "../../../clients/kubernetes/model/kind.ts";
+import { isTerminating } from "../../../clients/kubernetes/model/meta.ts";
+import { Pods } from "../../../clients/kubernetes/model/pod.ts";
+import { get, list, readServerVersion } from "../../../clients/kubernetes/model/read.ts";
+import { parseJson } from "../../../support/json.ts";
+import { tryPoll } from "../../../support/poll.ts";
+import { Secret } from "../../../support/secret.ts";
+import { waitForMovers } from "../volumes/backup-lock.ts";
+import { FILES, type ScheduleSettings, settingsShape } from "./settings.ts";
+import { SCHEDULED } from "./status.ts";
+import { type WrittenBackup, writeBackup } from "../volumes/write-backup.ts";
+import type { CastleRun } from "../../infrastructure/castle-run.ts";
+import { withApiRetry } from "../../infrastructure/cluster-access.ts";
+import { NodeClients } from "../../infrastructure/node-clients.ts";
+import { readEtcdFrom } from "../take/read-etcd.ts";
+
+interface ScheduledRun extends Pick<CastleRun, "report" | "now" | "signal"> {
+  readonly api: KubernetesApi;
+  /** Has the files of the CronJob's Secret. */
+  readonly folder: string;
+  /** The node that this pod runs on. */
+  readonly node: string;
+}
+
+/** The wait for a backup that someone else is taking. */
+const LOCK_WAIT = { interval: 15_000, maxInterval: 300_000, timeout: 3_600_000 };
+/** A missed backup starts while the cluster is still booting. */
+const BOOT_TIMEOUT_MS = 60_000;
+
+export async function readSettings(folder: string): Promise<ScheduleSettings> {
+  return settingsShape.parse(parseJson(await readFile(join(folder, FILES.settings), "utf8")));
+}
+
+/** Takes a backup from inside the cluster. @throws CastleError lifecycle/unfinished, talos/…, backup/… */
+export async function takeScheduledBackup(run: ScheduledRun): Promise<WrittenBackup> {
+  const { api, folder, node, report, signal } = run;
+  const settings = await readSettings(folder);
+  const { machineID } = await withApiRetry({ signal, timeout: BOOT_TIMEOUT_MS }, () =>
+    readNodeInfo(run, node),
+  );
+  if (!settings.machineIds.includes(machineID)) {
+    throw new CastleError("lifecycle/unfinished", {
+      message: `${node} was wiped or added by a command that has not finished, so the cluster may lack data`,
+      hint: "finish that command, or run castle up",
+    });
+  }
+  await deleteLostPods(api, signal);
+  await waitForMovers(api, settings.storageNodes, { signal, timeout: BOOT_TIMEOUT_MS });
+  const attempt = () =>
+    backUp(run, settings).catch((error: unknown) => {
+      if (!isFailure(error) || error.code !== "backup/locked") throw error;
+      report({ type: "warning", message: `${error.message}; waiting` });
+      return undefined;
+    });
+  return (await tryPoll(attempt, { ...LOCK_WAIT, signal })) ?? backUp(run, settings);
+}
+
+async function readNodeInfo({ api, signal }: ScheduledRun, node: string) {
+  return (await get(api, Nodes, { name: node, signal })).status.nodeInfo;
+}
+
+/** A pod on a dead node stays Terminating. Its Job would not finish, and no new one would start. */
+async function deleteLostPods(api: KubernetesApi, signal: AbortSignal): Promise<void> {
+  for (const { metadata } of (await list(api, Pods, { ...SCHEDULED, signal })).filter(isTerminating))
+    await api.call({ method: "DELETE", path: `${objectPath(Pods, metadata)}?gracePeriodSeconds=0`, signal });
+}
+
+async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<WrittenBackup> {
+  const { api, folder, report, now, signal } = run;
+  const { retention, recipient, hypervisor, volumesKey, storageNodes: nodes } = settings;
+  const { node, snapshot, history } = await runStep(
+    report,
+    { id: "snapshot", title: "etcd snapshot taken" },
+    () => readSnapshot(run, settings),
+  );
+  // An upgrade that has stopped halfway has not updated the settings.
+  const kubernetes = await readServerVersion(api, { signal });
+  const [, talos = settings.manifest.talos] =
+    /\((v.+)\)/.exec((await readNodeInfo(run, node.name)).osImage) ?? [];
+  const storage = await openStorage(run, settings);
+  const { castle, cluster } = settings.manifest;
+  const { taken, correctDates } = await dateBackup(
+    { storage, castle },
+    { cluster, hypervisor },
+    now().getTime(),
+  );
+  const manifest = {
+    format: 1,
+    ...settings.manifest,
+    taken: taken.toISOString(),
+    talos,
+    kubernetes,
+    etcd: { revision: String(history.revision), objects: history.objects },
+  } as const;
+  const openRepository = async () => {
+    if (volumesKey !== undefined) return { storage, castle, key: new Secret(volumesKey) };
+    throw new CastleError("backup/schedule", {
+      message: "The schedule has no key for volume backups",
+      hint: "castle up",
+    });
+  };
+  return writeBackup(
+    {
+      storage,
+      retention,
+      recipient,
+      hypervisor,
+      report,
+      now,
+      correctDates,
+      signal,
+      cluster: { api, nodes, openRepository, selection: settings.selection, rereads: true },
+    },
+    { manifest, snapshot, configuration: await readFile(join(folder, FILES.configuration)) },
+  );
+}
+
+async function readSnapshot({ folder, signal }: ScheduledRun, { controlPlanes, manifest }: ScheduleSettings) {
+  const shape = z.object({ authority: z.string(), certificate: z.string(), key: z.string() });
+  const credentials = shape.parse(parseJson(await readFile(join(folder, FILES.talos), "utf8")));
+  const clients = new NodeClients(
+    { infrastructure: { reach: (host, port) => Promise.resolve({ host, port }) } },
+    { ...credentials, key: new Secret(credentials.key) },
+  );
+  try {
+    const reading = await readEtcdFrom(manifest.castle, controlPlanes, clients, signal);
+    return { ...reading, detail: `${reading.history.objects} objects from ${reading.node.name}` };
+  } finally {
+    clients.close();
+  }
+}
+
+export async function openStorage(
+  { folder, now, signal }: Pick<ScheduledRun, "folder" | "now" | "signal">,
+  { place, s3, sftp }: Pick<ScheduleSettings, "place" | "s3" | "sftp">,
+) {
+  if (sftp !== undefined) {
+    // Pods in a lab reach the server at another address.
+    const { host, port } = parseSftpAddress(sftp.endpoint);
+    const login = async () => ({
+      privateKey: new Secret(sftp.privateKey),
+      hostKeys: Object.values(sftp.hostKeys),
+    });
+    return createSftpStorage({ address: { ...parseSftpAddress(place), host, port }, login, signal });
+  }
+  if (s3 === undefined) throw new Error("expected the key of an S3 or SFTP server");
+  const { endpoint, region, accessKey, secretKey } = s3;
+  const authority = join(folder, FILES.authority);
+  return createS3Storage({
+    ...parseS3Address(place),
+    endpoint,
+    credentials: { region, accessKey, secretKey: new Secret(secretKey), sessionToken: undefined },
+    authorityFile: (await stat(authority)).size === 0 ? undefined : authority,
+    now,
+    signal,
+  });
+}
