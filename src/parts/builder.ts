@@ -1,10 +1,10 @@
 import { rm } from "node:fs/promises";
+import pMap from "p-map";
 import { CastleError } from "../support/errors/castle-error.ts";
 import { isFailure } from "../support/errors/failure.ts";
 import { asSubsteps, type Report, runStep } from "../support/journal/step.ts";
 import { isDiskFull } from "../support/disk-full.ts";
 import type { Environment } from "../support/http.ts";
-import { mapLimit } from "../support/map-limit.ts";
 import { BuildProgress } from "./build-progress.ts";
 import {
   assertBuildSpace,
@@ -118,7 +118,9 @@ async function download(store: PartsStore, parts: readonly Part[], work: Work): 
   const title = `Download ${parts.length === 1 ? "1 part" : `${parts.length} parts`}`;
   const ordered = parts.toSorted((one, other) => Number(isNeededFirst(other)) - Number(isNeededFirst(one)));
   await runStep(work.report, { id: "download", title }, async () => {
-    await mapLimit(ordered, PARALLEL_DOWNLOADS, async (part) => signal.aborted || (await downloadPart(part)));
+    await pMap(ordered, async (part) => signal.aborted || (await downloadPart(part)), {
+      concurrency: PARALLEL_DOWNLOADS,
+    });
     signal.throwIfAborted();
   });
 }

@@ -1,10 +1,10 @@
 import { basename, join } from "node:path";
+import pMap from "p-map";
 import { CastleError } from "../support/errors/castle-error.ts";
 import { isFailure } from "../support/errors/failure.ts";
 import { machineArchitecture } from "../support/architecture.ts";
 import { downloadFile } from "../support/download.ts";
 import type { Environment } from "../support/http.ts";
-import { mapLimit } from "../support/map-limit.ts";
 import { imageBase, nginxBase, nodeBase, vmInstallerBase, vmKernelBase, vmNodeBase } from "./debian-base.ts";
 import { type DebianMirrors, findDebianMirrors } from "./debian-mirrors.ts";
 import pinned from "./debian-pins.json" with { type: "json" };
@@ -64,11 +64,15 @@ export async function downloadDebianPackages(
   const run = { ...options, mirrors, unreachable: new Set<string>() };
   const started: Promise<string>[] = [];
   try {
-    return await mapLimit(names, PARALLEL_DOWNLOADS, (name) => {
-      const download = downloadPackage(name, pins[name] ?? {}, run);
-      started.push(download);
-      return download;
-    });
+    return await pMap(
+      names,
+      (name) => {
+        const download = downloadPackage(name, pins[name] ?? {}, run);
+        started.push(download);
+        return download;
+      },
+      { concurrency: PARALLEL_DOWNLOADS },
+    );
   } finally {
     // The caller may remove the folder next.
     await Promise.allSettled(started);

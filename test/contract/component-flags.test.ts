@@ -1,8 +1,8 @@
 import { execa } from "execa";
+import pMap from "p-map";
 import { describe, expect, it } from "vitest";
 import { PROGRAMS } from "../../src/spec/mistakes/flags.ts";
 import { listFlags } from "../../src/spec/mistakes/kubernetes-settings.ts";
-import { mapLimit } from "../../src/support/map-limit.ts";
 import { parseVersion } from "../../src/support/version.ts";
 import { talosComponents } from "../../src/support/versions.ts";
 import { openPartsStore, partOrSkip, partsStore } from "../fixtures/parts.ts";
@@ -11,11 +11,17 @@ import { openPartsStore, partOrSkip, partsStore } from "../fixtures/parts.ts";
 const stores = Object.entries(talosComponents).map(([talos, { kubernetes }]) =>
   openPartsStore({ talos, kubernetes }),
 );
-const programs = await mapLimit(Object.keys(PROGRAMS), 1, async (name) => {
-  const others = await Promise.all(stores.map((store) => store.resolve(name).catch(() => undefined)));
-  const paths = new Set([await partOrSkip(name, partsStore), ...others].filter((path) => path !== undefined));
-  return [...paths].map((path) => ({ name, path }));
-});
+const programs = await pMap(
+  Object.keys(PROGRAMS),
+  async (name) => {
+    const others = await Promise.all(stores.map((store) => store.resolve(name).catch(() => undefined)));
+    const paths = new Set(
+      [await partOrSkip(name, partsStore), ...others].filter((path) => path !== undefined),
+    );
+    return [...paths].map((path) => ({ name, path }));
+  },
+  { concurrency: 1 },
+);
 
 describe.each(programs.flat())("$name at $path", async ({ name, path }) => {
   const run = async (...args: string[]) => (await execa(path, args, { all: true, reject: false })).all;
@@ -29,7 +35,7 @@ describe.each(programs.flat())("$name at $path", async ({ name, path }) => {
   const shown: readonly string[] =
     (await run("--help")).match(/(?<=^ {2,6}(?:-\w, )?--)[a-z][\w.-]*/gm) ?? [];
   const listAccepted = async (flags: readonly string[]) =>
-    (await mapLimit(flags, 2, async (flag) => ((await accepts(flag)) ? [flag] : []))).flat();
+    (await pMap(flags, async (flag) => ((await accepts(flag)) ? [flag] : []), { concurrency: 2 })).flat();
 
   it("accepts no flag that castle lacks", async () => {
     expect(shown.length).toBeGreaterThan(40);

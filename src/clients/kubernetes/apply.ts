@@ -1,6 +1,6 @@
+import pMap from "p-map";
 import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { mapLimit } from "../../support/map-limit.ts";
 import type { KubernetesApi } from "./api.ts";
 import { waitForCondition } from "./conditions.ts";
 import { type KubernetesObject, objectName } from "./object.ts";
@@ -48,7 +48,9 @@ export async function applyObjects(
     const definitions = wave.filter(isDefinition);
     const limit = definitions.length > 0 ? PARALLEL_DEFINITIONS : PARALLEL_CALLS;
     applied.push(
-      ...(await mapLimit(wave, limit, (object) => applyObject(api, resources, { object, options }))),
+      ...(await pMap(wave, (object) => applyObject(api, resources, { object, options }), {
+        concurrency: limit,
+      })),
     );
     if (options.dryRun === true) continue;
     // The API server establishes CRDs sequentially.

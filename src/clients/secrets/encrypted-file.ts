@@ -1,7 +1,7 @@
 import { readFile, rm } from "node:fs/promises";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { decodeText } from "../../support/decode-text.ts";
-import { createLimiter } from "../../support/map-limit.ts";
+import { createLimiter } from "../../support/limiter.ts";
 import type { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { deriveRecipient } from "./age.ts";

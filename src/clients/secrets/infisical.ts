@@ -1,6 +1,6 @@
 import type { InfisicalSDK } from "@infisical/sdk";
 import type { CastleError } from "../../support/errors/castle-error.ts";
-import { createLimiter } from "../../support/map-limit.ts";
+import { createLimiter } from "../../support/limiter.ts";
 import { Secret } from "../../support/secret.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import type { Report } from "../../support/journal/step.ts";

@@ -1,6 +1,6 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
-import { createLimiter } from "../../support/map-limit.ts";
+import { createLimiter } from "../../support/limiter.ts";
 import {
   type KeptSecret,
   type SecretName,

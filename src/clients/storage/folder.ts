@@ -1,11 +1,11 @@
 import { createReadStream } from "node:fs";
 import { readdir, readFile, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
+import pMap from "p-map";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { CHUNK_BYTES, joinChunks } from "../../support/chunks.ts";
 import { interruptible } from "../../support/interruptible.ts";
-import { mapLimit } from "../../support/map-limit.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { type BackupStorage, type ByteRange, lateError } from "./storage.ts";
 
@@ -43,11 +43,15 @@ export function createFolderStorage(folder: string, deadline?: number): BackupSt
     location: { folder },
     list: async (subfolder = "") => {
       const names = await limit(readdir(join(folder, subfolder)).catch(ignoreMissing));
-      const items = await mapLimit(names ?? [], PARALLEL_STATS, async (name) => {
-        const found = await limit(stat(join(folder, subfolder, name)).catch(() => undefined));
-        if (found?.isFile() !== true) return [];
-        return [{ name, bytes: found.size, modified: found.mtimeMs, tag: `${found.ino} ${found.ctimeMs}` }];
-      });
+      const items = await pMap(
+        names ?? [],
+        async (name) => {
+          const found = await limit(stat(join(folder, subfolder, name)).catch(() => undefined));
+          if (found?.isFile() !== true) return [];
+          return [{ name, bytes: found.size, modified: found.mtimeMs, tag: `${found.ino} ${found.ctimeMs}` }];
+        },
+        { concurrency: PARALLEL_STATS },
+      );
       return items.flat();
     },
     read: (name, range) => limit(readContent(join(folder, name), range).catch(ignoreMissing)),

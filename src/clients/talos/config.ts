@@ -1,13 +1,13 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { availableParallelism } from "node:os";
 import { dirname, join } from "node:path";
+import pMap from "p-map";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { apiEndpoint } from "../../spec/control-planes.ts";
 import { isContainer } from "../../spec/driver.ts";
 import { assertUnlocked } from "../../spec/locked-files.ts";
 import { minorOf } from "../../spec/versions.ts";
-import { mapLimit } from "../../support/map-limit.ts";
 import { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { setVersions, stateHostname } from "./adopted-config.ts";
@@ -45,11 +45,11 @@ export async function renderConfigs(
   assertUnlocked(castle);
   return await withScratchFolder(tool, async (folder) => {
     await generateRoles(tool, castle, { bundle }, folder);
-    const rendered = await mapLimit(
+    const rendered = await pMap(
       castle.nodes,
-      availableParallelism(),
       async (node) =>
         [node.name, await renderNode({ tool, castle, environment, folder }, node, diskKey)] as const,
+      { concurrency: availableParallelism() },
     );
     return {
       /** Machine configurations by node name, in the cluster's order. */
@@ -71,19 +71,22 @@ export async function generateRoles(
   folder: string,
 ): Promise<void> {
   await writeFile(join(folder, "secrets.yaml"), bundle.reveal(), { mode: 0o600 });
-  await mapLimit([undefined, ...contracts], availableParallelism(), (contract) =>
-    runTalosctl(tool, [
-      "gen",
-      "config",
-      castle.name,
-      apiEndpoint(castle),
-      `--with-secrets=${join(folder, "secrets.yaml")}`,
-      `--output=${dirname(locateRole(folder, "worker", contract))}`,
-      `--talos-version=${contract ?? configContract(castle.talos.version)}`,
-      `--kubernetes-version=${castle.kubernetes.version.replace(/^v/, "")}`,
-      "--with-docs=false",
-      "--with-examples=false",
-    ]),
+  await pMap(
+    [undefined, ...contracts],
+    (contract) =>
+      runTalosctl(tool, [
+        "gen",
+        "config",
+        castle.name,
+        apiEndpoint(castle),
+        `--with-secrets=${join(folder, "secrets.yaml")}`,
+        `--output=${dirname(locateRole(folder, "worker", contract))}`,
+        `--talos-version=${contract ?? configContract(castle.talos.version)}`,
+        `--kubernetes-version=${castle.kubernetes.version.replace(/^v/, "")}`,
+        "--with-docs=false",
+        "--with-examples=false",
+      ]),
+    { concurrency: availableParallelism() },
   );
 }
 

@@ -2,12 +2,12 @@ import { mkdtemp, writeFile } from "node:fs/promises";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import pMap from "p-map";
 import type { Castle, CastleNode, UserPatch } from "../../spec/castle.ts";
 import { isMapping } from "../../spec/config-tree.ts";
 import { isContainer } from "../../spec/driver.ts";
 import type { Path } from "../../spec/problem.ts";
 import { listUserPatches } from "../../spec/patch-translation.ts";
-import { mapLimit } from "../../support/map-limit.ts";
 import { Secret } from "../../support/secret.ts";
 import { patchRole } from "./apply-patches.ts";
 import { generateRoles, type Rendering } from "./config.ts";
@@ -71,10 +71,10 @@ export function findConfigProblems(
       folder,
     );
     const validation = { tool, folder, castle, environment };
-    const rejected = await mapLimit(
+    const rejected = await pMap(
       listDistinctConfigs(castle, environment),
-      availableParallelism(),
       async ({ node }) => (await validateNode(validation, node)).map((rejection) => ({ node, rejection })),
+      { concurrency: availableParallelism() },
     );
     const distinct = rejected
       .flat()
@@ -82,8 +82,10 @@ export function findConfigProblems(
         ({ rejection }, index, all) =>
           all.findIndex((other) => isDeepStrictEqual(other.rejection, rejection)) === index,
       );
-    return mapLimit(distinct.slice(0, MAX_PROBLEMS), availableParallelism(), ({ node, rejection }) =>
-      locateProblem(validation, node, rejection),
+    return pMap(
+      distinct.slice(0, MAX_PROBLEMS),
+      ({ node, rejection }) => locateProblem(validation, node, rejection),
+      { concurrency: availableParallelism() },
     );
   });
 }

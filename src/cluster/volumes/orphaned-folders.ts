@@ -1,8 +1,8 @@
 /* Data on a node that Kubernetes does not know of, such as the folder of a claim that a restore of etcd has removed. */
 import { posix } from "node:path";
+import pMap from "p-map";
 import type { NodeEntry } from "../../clients/talos/files.ts";
 import { type Claim, DISK_PATH, formatClaim, parseClaim } from "../../manifests/platform/storage/layout.ts";
-import { mapLimit } from "../../support/map-limit.ts";
 import { matchesPattern } from "../../support/pattern.ts";
 import { sha256 } from "../../support/sha256.ts";
 import type { OrphanedFolder } from "../infrastructure/effects.ts";
@@ -70,7 +70,9 @@ export function searchOrphanedFolders(
     const hasOwnFiles = entries.some(({ name, hasData }) => hasData && !isSkipped(`${folder}/${name}`));
     if (!isSplit(folder, subfolders))
       return hasOwnFiles || (subfolders.length > 0 && (await files.hasAny(folder))) ? [{ node, folder }] : [];
-    const below = await mapLimit(subfolders, PARALLEL_READS, (name) => search(`${folder}/${name}`));
+    const below = await pMap(subfolders, (name) => search(`${folder}/${name}`), {
+      concurrency: PARALLEL_READS,
+    });
     return [...(hasOwnFiles ? [{ node, folder, except: subfolders }] : []), ...below.flat()];
   };
   // A replica's folder is pvc-UID-SUFFIX. The rest of a Longhorn disk is programs, logs, and images.
@@ -78,7 +80,9 @@ export function searchOrphanedFolders(
     const replicas = (await files.list(folder)).filter(
       ({ name, isFolder }) => isFolder && PROVISIONED.test(name),
     );
-    return (await mapLimit(replicas, PARALLEL_READS, ({ name }) => search(`${folder}/${name}`))).flat();
+    return (
+      await pMap(replicas, ({ name }) => search(`${folder}/${name}`), { concurrency: PARALLEL_READS })
+    ).flat();
   };
   return search("/var");
 }

@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { availableParallelism } from "node:os";
+import pMap from "p-map";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { getNodeConfig } from "../../cluster/node/identity.ts";
 import type { Castle } from "../../spec/castle.ts";
@@ -10,7 +11,6 @@ import { parseSpec } from "../../spec/parse.ts";
 import type { ReferencedFile, UnreadableFile } from "../../spec/references.ts";
 import { provideValues } from "../../spec/values.ts";
 import { minorOf } from "../../spec/versions.ts";
-import { mapLimit } from "../../support/map-limit.ts";
 import { Secret } from "../../support/secret.ts";
 import { keepInstaller, normalizeConfig, retagComponents } from "../../clients/talos/adopted-config.ts";
 import { locateRole } from "../../clients/talos/apply-patches.ts";
@@ -119,25 +119,29 @@ function compareWithContracts(
   );
   return withScratchFolder(tool, async (folder) => {
     await generateRoles(tool, outline, { bundle, contracts }, folder);
-    return mapLimit(outline.nodes, availableParallelism(), async (node) => {
-      const live = known(cluster.nodes.find(({ name }) => name === node.name));
-      const active = await normalizeConfig(tool, live.config.reveal());
-      const retagged = retagComponents(active, outline.kubernetes.version).reveal();
-      const candidates = await Promise.all(
-        contracts.map(async (contract) => {
-          const generated = await readFile(locateRole(folder, node.role, contract), "utf8");
-          const base = keepInstaller(new Secret(generated), active).reveal();
-          // A missing default counts more against a contract than an added setting does.
-          const cost = listEdits(base, retagged).reduce(
-            (sum, edit) =>
-              sum + (OF_SECRETS.test(locateEdit(edit)) ? 100 : 1) * (isDeletion(edit.value) ? 1.5 : 1),
-            0,
-          );
-          return { contract, base, cost };
-        }),
-      );
-      const [closest] = candidates.sort((one, other) => one.cost - other.cost);
-      return { ...node, ...known(closest), active, retagged };
-    });
+    return pMap(
+      outline.nodes,
+      async (node) => {
+        const live = known(cluster.nodes.find(({ name }) => name === node.name));
+        const active = await normalizeConfig(tool, live.config.reveal());
+        const retagged = retagComponents(active, outline.kubernetes.version).reveal();
+        const candidates = await Promise.all(
+          contracts.map(async (contract) => {
+            const generated = await readFile(locateRole(folder, node.role, contract), "utf8");
+            const base = keepInstaller(new Secret(generated), active).reveal();
+            // A missing default counts more against a contract than an added setting does.
+            const cost = listEdits(base, retagged).reduce(
+              (sum, edit) =>
+                sum + (OF_SECRETS.test(locateEdit(edit)) ? 100 : 1) * (isDeletion(edit.value) ? 1.5 : 1),
+              0,
+            );
+            return { contract, base, cost };
+          }),
+        );
+        const [closest] = candidates.sort((one, other) => one.cost - other.cost);
+        return { ...node, ...known(closest), active, retagged };
+      },
+      { concurrency: availableParallelism() },
+    );
   });
 }

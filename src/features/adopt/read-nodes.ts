@@ -1,3 +1,4 @@
+import pMap from "p-map";
 import { z } from "zod";
 import { defineKind } from "../../clients/talos/kinds.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
@@ -14,7 +15,6 @@ import type { Role } from "../../spec/castle.ts";
 import { getAt } from "../../spec/config-tree.ts";
 import { API_PORT } from "../../spec/control-planes.ts";
 import type { DiskSelector } from "../../spec/metal.ts";
-import { mapLimit } from "../../support/map-limit.ts";
 import { identifySystemDisk, listBlockDevices } from "../../clients/talos/block-devices.ts";
 import { TalosClient } from "../../clients/talos/client.ts";
 import { splitDocuments } from "../../clients/talos/config-text.ts";
@@ -69,12 +69,15 @@ export async function readLiveNodes(entry: ClusterEntry) {
   try {
     const listed = await list(api, Nodes, { signal: entry.signal });
     const unreachable: string[] = [];
-    const nodes = await mapLimit(listed, PARALLEL_NODES, (node) =>
-      readNode(client, node, entry).catch((error: unknown) => {
-        if (!isFailure(error)) throw error;
-        unreachable.push(`${node.metadata.name}: ${error.message}`);
-        return [];
-      }),
+    const nodes = await pMap(
+      listed,
+      (node) =>
+        readNode(client, node, entry).catch((error: unknown) => {
+          if (!isFailure(error)) throw error;
+          unreachable.push(`${node.metadata.name}: ${error.message}`);
+          return [];
+        }),
+      { concurrency: PARALLEL_NODES },
     );
     if (unreachable.length > 0) {
       throw new CastleError("lifecycle/not-adoptable", {

@@ -1,4 +1,5 @@
 import { availableParallelism } from "node:os";
+import pMap from "p-map";
 import { groupByText, listNodeDifferences } from "../../cluster/node/node-differences.ts";
 import { getNodeConfig } from "../../cluster/node/identity.ts";
 import { dropAdoption, withNewMachines } from "../../spec/adoption.ts";
@@ -9,7 +10,6 @@ import { formatPath } from "../../spec/problem.ts";
 import { known } from "../../spec/known.ts";
 import { splitPatch } from "../../spec/patch-translation.ts";
 import { warnings } from "../../spec/warnings.ts";
-import { mapLimit } from "../../support/map-limit.ts";
 import { Secret } from "../../support/secret.ts";
 import { normalizeConfig } from "../../clients/talos/adopted-config.ts";
 import { renderConfigs } from "../../clients/talos/config.ts";
@@ -132,13 +132,17 @@ async function compareSuccessors(
   { castle, bundle }: AdoptionDraft,
 ): Promise<Findings> {
   const configs = await renderConfigs(tool, castle, PROXMOX_ENVIRONMENT, { bundle });
-  const findings = await mapLimit(castle.nodes, availableParallelism(), async (node) => {
-    const state = known(cluster.nodes.find(({ name }) => name === node.name));
-    const active = new Secret(await normalizeConfig(tool, state.config.reveal()));
-    return listNodeDifferences(
-      { node, state: { ...state, config: active }, object: state.object },
-      { castle, node, config: getNodeConfig({ configs }, node), keepsMachine: false },
-    ).map((phrase) => [node.name, `a new machine ${phrase}`] as const);
-  });
+  const findings = await pMap(
+    castle.nodes,
+    async (node) => {
+      const state = known(cluster.nodes.find(({ name }) => name === node.name));
+      const active = new Secret(await normalizeConfig(tool, state.config.reveal()));
+      return listNodeDifferences(
+        { node, state: { ...state, config: active }, object: state.object },
+        { castle, node, config: getNodeConfig({ configs }, node), keepsMachine: false },
+      ).map((phrase) => [node.name, `a new machine ${phrase}`] as const);
+    },
+    { concurrency: availableParallelism() },
+  );
   return findings.flat();
 }

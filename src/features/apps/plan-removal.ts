@@ -1,4 +1,5 @@
 import { posix } from "node:path";
+import pMap from "p-map";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { ClusterObjects } from "../../cluster/platform/apps/cluster-objects.ts";
 import { type Deployer, isDeployedBy } from "../../clients/flux/model.ts";
@@ -6,7 +7,6 @@ import { CustomResourceDefinitions, Namespaces } from "../../clients/kubernetes/
 import { isTerminating, type Metadata, objectShape, text } from "../../clients/kubernetes/model/meta.ts";
 import { type Api, find, list, listIfServed, listMetadata } from "../../clients/kubernetes/model/read.ts";
 import { PersistentVolumeClaims, PersistentVolumes } from "../../clients/kubernetes/model/storage.ts";
-import { mapLimit } from "../../support/map-limit.ts";
 import type { AppRun } from "./app-run.ts";
 import { assertNotSuspended } from "./flux.ts";
 import { findOwned, REMOVAL_ANNOTATION } from "./ownership.ts";
@@ -86,14 +86,18 @@ async function listInstances(
     ({ metadata: { labels, annotations } }) =>
       !("helm.toolkit.fluxcd.io/name" in labels) || "meta.helm.sh/release-name" in annotations,
   );
-  const lists = await mapLimit(definitions, 4, async ({ metadata }) => {
-    const definition = await find(api, CustomResourceDefinitions, { name: metadata.name, signal });
-    if (definition === undefined) return [];
-    const { group, names, versions } = definition.spec;
-    const apiVersion = `${group}/${versions.find(({ storage }) => storage)?.name}`;
-    const kind = { apiVersion, kind: "", plural: names.plural, namespaced: false, shape: instanceShape };
-    return (await listIfServed(api, kind, { signal })) ?? [];
-  });
+  const lists = await pMap(
+    definitions,
+    async ({ metadata }) => {
+      const definition = await find(api, CustomResourceDefinitions, { name: metadata.name, signal });
+      if (definition === undefined) return [];
+      const { group, names, versions } = definition.spec;
+      const apiVersion = `${group}/${versions.find(({ storage }) => storage)?.name}`;
+      const kind = { apiVersion, kind: "", plural: names.plural, namespaced: false, shape: instanceShape };
+      return (await listIfServed(api, kind, { signal })) ?? [];
+    },
+    { concurrency: 4 },
+  );
   return lists.flat().filter(({ metadata }) => metadata.ownerReferences.length === 0);
 }
 

@@ -2,7 +2,6 @@ import type { Charts } from "../../manifests/read/charts/release.ts";
 import { hideValues } from "../../clients/kubernetes/helm.ts";
 import { type BuildProblem, PATCH_FIX } from "../../manifests/read/repository/build.ts";
 import type { SourceFiles } from "../../manifests/read/repository/source-files.ts";
-import { mapLimit } from "../../support/map-limit.ts";
 import { Deletions } from "./data/deletions.ts";
 import { explainReinstall, identifyTarget } from "./data/policies.ts";
 import { listUnknownData, predictData } from "./data/predict.ts";
@@ -27,6 +26,7 @@ import { listImageChanges, listRestarts } from "./rules/restarts.ts";
 import { findUnreadFiles } from "./unread-files.ts";
 import { findLostVariables, findNewSubstitutions } from "./variables.ts";
 import { isDeepStrictEqual } from "node:util";
+import pMap from "p-map";
 import type { Manifest } from "../../manifests/read/objects/manifest.ts";
 import { ASSUMED_ROOT } from "./render/tasks.ts";
 import { asMapping, isMapping } from "../../spec/config-tree.ts";
@@ -69,14 +69,18 @@ export async function compareTrees(trees: TreePair, tools: RenderTools): Promise
 async function renderUpgrades(cluster: RenderedCluster): Promise<RenderedCluster> {
   const upgrades = new Map<RenderedOwner, RenderedOwner>();
   const old = new Map(cluster.before.map((owner) => [owner.release && identifyTarget(owner), owner]));
-  await mapLimit(cluster.after, 4, async (owner) => {
-    const base = old.get(identifyTarget(owner));
-    if (base === undefined || base.key === owner.key || explainReinstall(base, owner)) return;
-    if (base.problems.length > 0 && base.objects.length + base.omissions.length === 0) return;
-    const [first, second] = await Promise.all([base.renderUpgrade(), owner.renderUpgrade()]);
-    if (first.problems.length + base.problems.length === 0) upgrades.set(base, first);
-    upgrades.set(owner, second);
-  });
+  await pMap(
+    cluster.after,
+    async (owner) => {
+      const base = old.get(identifyTarget(owner));
+      if (base === undefined || base.key === owner.key || explainReinstall(base, owner)) return;
+      if (base.problems.length > 0 && base.objects.length + base.omissions.length === 0) return;
+      const [first, second] = await Promise.all([base.renderUpgrade(), owner.renderUpgrade()]);
+      if (first.problems.length + base.problems.length === 0) upgrades.set(base, first);
+      upgrades.set(owner, second);
+    },
+    { concurrency: 4 },
+  );
   const replace = (owners: readonly RenderedOwner[]) => owners.map((owner) => upgrades.get(owner) ?? owner);
   return { ...cluster, before: replace(cluster.before), after: replace(cluster.after) };
 }

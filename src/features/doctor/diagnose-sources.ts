@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
+import pMap from "p-map";
 import { withApi } from "../../clients/kubernetes/api.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
 import { withRenderTools } from "../../cluster/tools/render-tools.ts";
@@ -9,7 +10,6 @@ import { traceToPatches } from "../../manifests/read/repository/origins.ts";
 import { type ReadPath, readPath } from "../../manifests/read/repository/read.ts";
 import { decodeText } from "../../support/decode-text.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { mapLimit } from "../../support/map-limit.ts";
 import { Secret } from "../../support/secret.ts";
 import { diagnose, findUndiagnosed, listBlindSpots } from "../../cluster/examination/diagnose.ts";
 import type { DoctorInput } from "../../cluster/examination/rule.ts";
@@ -54,11 +54,14 @@ function readPaths(
   offline: boolean,
 ): Promise<readonly ReadPath[]> {
   return withRenderTools(context, { offline }, ({ kustomize, charts }) =>
-    mapLimit(paths, 1, (path) =>
-      readPath(path, context.cwd, kustomize, charts).catch((cause: unknown) => {
-        if (cause instanceof CastleError) throw cause;
-        throw new CastleError("command/usage", { message: `${path} cannot be read`, cause });
-      }),
+    pMap(
+      paths,
+      (path) =>
+        readPath(path, context.cwd, kustomize, charts).catch((cause: unknown) => {
+          if (cause instanceof CastleError) throw cause;
+          throw new CastleError("command/usage", { message: `${path} cannot be read`, cause });
+        }),
+      { concurrency: 1 },
     ),
   );
 }

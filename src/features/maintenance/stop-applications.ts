@@ -1,3 +1,4 @@
+import pMap from "p-map";
 import { z } from "zod";
 import type { StepResult } from "../../support/journal/step.ts";
 import { KubernetesApi } from "../../clients/kubernetes/api.ts";
@@ -8,7 +9,6 @@ import { findOwner, type Pod, Pods, UNFINISHED } from "../../clients/kubernetes/
 import { list } from "../../clients/kubernetes/model/read.ts";
 import { VolumeAttachments } from "../../clients/kubernetes/model/storage.ts";
 import { isMovable } from "../../clients/kubernetes/node-removal.ts";
-import { mapLimit } from "../../support/map-limit.ts";
 import { tryPoll } from "../../support/poll.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { ignoreUnreachableApi } from "../../support/errors/failure.ts";
@@ -122,7 +122,7 @@ async function deletePods(
     else pending.set(pod, refusalShape.safeParse(response?.body).data?.message ?? "the API did not respond");
   };
   const areAccepted = async () => {
-    await mapLimit([...pending.keys()], PARALLEL_REQUESTS, request);
+    await pMap([...pending.keys()], request, { concurrency: PARALLEL_REQUESTS });
     return pending.size === 0 || undefined;
   };
   await tryPoll(areAccepted, {

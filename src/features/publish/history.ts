@@ -1,10 +1,10 @@
+import pMap from "p-map";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { findImage } from "../../clients/git/edit/image-edit.ts";
 import { type FileCommit, findTrailer } from "../../clients/git/file-history.ts";
 import type { Tip } from "../../clients/git/repository.ts";
 import { isSameImage, splitReference } from "../../clients/registry/image-name.ts";
-import { mapLimit } from "../../support/map-limit.ts";
 import { tryCall } from "../../support/try-call.ts";
 import type { Delivery, ReleaseName } from "./delivery/delivery.ts";
 import { type LiveRelease, readLiveRelease } from "./delivery/live-release.ts";
@@ -180,10 +180,14 @@ export async function listReleases(
     .slice(0, MAX_TAGS)
     .map((tag) => ({ tag, commit: parseReleaseTag(site.name, tag) ?? "", digest: undefined, at: undefined }));
   const live = findRelease(history.releases, history.live);
-  return mapLimit([...past, ...uncommitted], MAX_PARALLEL_REQUESTS, async (release) => {
-    const found = await readDigest(delivery, release);
-    const { tag, commit, digest = found, at } = release;
-    const state = found === undefined ? "gone" : found === digest ? "there" : "changed";
-    return { tag, commit, digest, at, live: release === live, registry: state };
-  });
+  return pMap(
+    [...past, ...uncommitted],
+    async (release) => {
+      const found = await readDigest(delivery, release);
+      const { tag, commit, digest = found, at } = release;
+      const state = found === undefined ? "gone" : found === digest ? "there" : "changed";
+      return { tag, commit, digest, at, live: release === live, registry: state };
+    },
+    { concurrency: MAX_PARALLEL_REQUESTS },
+  );
 }

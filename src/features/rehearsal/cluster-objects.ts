@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import pMap from "p-map";
 import { z } from "zod";
 import type { Finding } from "../../manifests/read/finding.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
@@ -6,7 +7,6 @@ import { discoverKinds, type Kind, listObjects } from "../../clients/kubernetes/
 import { listOf, objectShape } from "../../clients/kubernetes/model/meta.ts";
 import { type KubernetesObject, objectName } from "../../clients/kubernetes/object.ts";
 import { unexpectedResponseError } from "../../clients/kubernetes/read-resource.ts";
-import { mapLimit } from "../../support/map-limit.ts";
 import { isMapping } from "../../spec/config-tree.ts";
 
 /** An object as its author would write it: without status, and without what the API server adds. */
@@ -68,7 +68,7 @@ export async function readContent(api: KubernetesApi, signal: AbortSignal): Prom
   const all = new Map<string, DeclaredObject>();
   const objects = new Map<string, DeclaredObject>();
   const writtenAs = new Map<string, ReadonlySet<string>>();
-  const lists = await mapLimit(kinds, PARALLEL_CALLS, (kind) => readKind(api, kind, signal));
+  const lists = await pMap(kinds, (kind) => readKind(api, kind, signal), { concurrency: PARALLEL_CALLS });
   for (const { object, isDeclared, versions } of lists.flat()) {
     all.set(objectName(object), object);
     if (!isDeclared) continue;

@@ -1,10 +1,10 @@
+import pMap from "p-map";
 import type { Finding } from "../../manifests/read/finding.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { applyObject } from "../../clients/kubernetes/apply.ts";
 import { Resources } from "../../clients/kubernetes/resources.ts";
 import { findDeadWebhook } from "../../clients/kubernetes/webhook-error.ts";
-import { mapLimit } from "../../support/map-limit.ts";
 import type { ClusterContent } from "./cluster-objects.ts";
 
 const PARALLEL_CALLS = 4;
@@ -29,20 +29,24 @@ export async function findRefused(
   const resources = new Resources(api);
   const dead = before === undefined ? undefined : listDeadWebhooks(before);
   const options = { dryRun: true, force: true, fieldManager: "castle-rehearsal", signal };
-  const answers = await mapLimit([...objects], PARALLEL_CALLS, async ([name, object]) => {
-    try {
-      await applyObject(api, resources, { object, options });
-      return [];
-    } catch (error) {
-      if (!(error instanceof CastleError)) throw error;
-      if (REFUSALS.has(error.code)) return [[name, error.message] as const];
-      const webhook = nameDeadWebhook(error.message);
-      if (webhook !== undefined && dead === undefined) return [[name, error.message] as const];
-      if (webhook !== undefined && (before?.has(name) === true || dead?.includes(webhook) === true))
+  const answers = await pMap(
+    [...objects],
+    async ([name, object]) => {
+      try {
+        await applyObject(api, resources, { object, options });
         return [];
-      throw error;
-    }
-  });
+      } catch (error) {
+        if (!(error instanceof CastleError)) throw error;
+        if (REFUSALS.has(error.code)) return [[name, error.message] as const];
+        const webhook = nameDeadWebhook(error.message);
+        if (webhook !== undefined && dead === undefined) return [[name, error.message] as const];
+        if (webhook !== undefined && (before?.has(name) === true || dead?.includes(webhook) === true))
+          return [];
+        throw error;
+      }
+    },
+    { concurrency: PARALLEL_CALLS },
+  );
   return new Map(answers.flat());
 }
 
@@ -65,24 +69,28 @@ export async function findUnservedVersions(
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
   const resources = new Resources(api);
-  const answers = await mapLimit([...objects], PARALLEL_CALLS, async ([name, { kind, metadata }]) => {
-    const gone: string[] = [];
-    for (const apiVersion of writtenAs.get(name) ?? []) {
-      try {
-        await resources.path({ apiVersion, kind, metadata }, signal);
-      } catch (error) {
-        if (!(error instanceof CastleError) || error.code !== "kubernetes/unknown-kind") throw error;
-        gone.push(apiVersion);
+  const answers = await pMap(
+    [...objects],
+    async ([name, { kind, metadata }]) => {
+      const gone: string[] = [];
+      for (const apiVersion of writtenAs.get(name) ?? []) {
+        try {
+          await resources.path({ apiVersion, kind, metadata }, signal);
+        } catch (error) {
+          if (!(error instanceof CastleError) || error.code !== "kubernetes/unknown-kind") throw error;
+          gone.push(apiVersion);
+        }
       }
-    }
-    return gone.map(
-      (apiVersion): Finding => ({
-        severity: "critical",
-        object: name,
-        message: `its manifest uses ${apiVersion}, which the new Kubernetes version no longer serves`,
-        fix: "update the manifest to the API version that kubectl explain shows",
-      }),
-    );
-  });
+      return gone.map(
+        (apiVersion): Finding => ({
+          severity: "critical",
+          object: name,
+          message: `its manifest uses ${apiVersion}, which the new Kubernetes version no longer serves`,
+          fix: "update the manifest to the API version that kubectl explain shows",
+        }),
+      );
+    },
+    { concurrency: PARALLEL_CALLS },
+  );
   return answers.flat();
 }

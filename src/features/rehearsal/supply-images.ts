@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import pMap from "p-map";
 import { criticalFinding, type Finding } from "../../manifests/read/finding.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import { mediaTypes } from "../../clients/registry/descriptor.ts";
@@ -10,7 +11,6 @@ import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { listContainerStatuses, Pods } from "../../clients/kubernetes/model/pod.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
 import { machineArchitecture } from "../../support/architecture.ts";
-import { mapLimit } from "../../support/map-limit.ts";
 import { sha256 } from "../../support/sha256.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
@@ -40,15 +40,19 @@ export async function supplyImages(
   images: readonly string[],
   registries: { readonly source: OpenRegistry; readonly lab: RegistryClient },
 ): Promise<readonly Finding[]> {
-  const lost = await mapLimit(images, PARALLEL_PULLS, async (image) => {
-    try {
-      await supplyImage(run, image, registries);
-      return [];
-    } catch (error) {
-      if (!isFailure(error) || run.signal.aborted) throw error;
-      return error.code === "image/not-found" ? [lostImageFinding(image)] : [];
-    }
-  });
+  const lost = await pMap(
+    images,
+    async (image) => {
+      try {
+        await supplyImage(run, image, registries);
+        return [];
+      } catch (error) {
+        if (!isFailure(error) || run.signal.aborted) throw error;
+        return error.code === "image/not-found" ? [lostImageFinding(image)] : [];
+      }
+    },
+    { concurrency: PARALLEL_PULLS },
+  );
   return lost.flat();
 }
 

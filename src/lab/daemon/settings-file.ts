@@ -1,4 +1,4 @@
-import { createLimiter } from "../../support/map-limit.ts";
+import { createLimiter } from "../../support/limiter.ts";
 import type { LabFolders } from "../folders.ts";
 import { type LabSettings, writeSettings } from "./settings.ts";
 

@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { dirname } from "node:path/posix";
 import { z } from "zod";
 import { ignoreMissingFile } from "../../support/errors/failure.ts";
-import { createLimiter } from "../../support/map-limit.ts";
+import { createLimiter } from "../../support/limiter.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 
 const secretShape = z.object({

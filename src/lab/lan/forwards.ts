@@ -2,7 +2,7 @@ import { type Server, type Socket, createServer } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import type { Report } from "../../support/journal/step.ts";
-import { createLimiter } from "../../support/map-limit.ts";
+import { createLimiter } from "../../support/limiter.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { dialLan } from "./dial.ts";
 import { connectFirst } from "../../support/connect-first.ts";

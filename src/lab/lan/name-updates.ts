@@ -2,7 +2,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { decode, encode, type Packet } from "dns-packet";
 import { z } from "zod";
-import { createLimiter } from "../../support/map-limit.ts";
+import { createLimiter } from "../../support/limiter.ts";
 import { editZone, formatRecord, isInZone } from "./zone.ts";
 
 export const nameUpdatesShape = z.object({

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Report } from "../../support/journal/step.ts";
-import { createLimiter } from "../../support/map-limit.ts";
+import { createLimiter } from "../../support/limiter.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { OperationRequest, OperationResponse } from "../daemon/control-protocol.ts";
 import type { LabAcme, LabGit } from "../descriptor.ts";

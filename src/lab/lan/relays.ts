@@ -7,7 +7,7 @@ import { addAbortSignal } from "node:stream";
 import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Report } from "../../support/journal/step.ts";
-import { createLimiter } from "../../support/map-limit.ts";
+import { createLimiter } from "../../support/limiter.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { lanNamespace, NETNS_FOLDER } from "../namespaces.ts";
 import { splice } from "./splice.ts";

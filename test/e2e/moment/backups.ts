@@ -1,6 +1,6 @@
+import pMap from "p-map";
 import { documents } from "../../../src/cli/documents.ts";
 import type { HeldVolume } from "../../../src/cluster/backup/files/contents.ts";
-import { mapLimit } from "../../../src/support/map-limit.ts";
 import type { CastleCommand } from "../castle-command.ts";
 import { checkRestoredData } from "./restored-data.ts";
 import { listClaims, readStatus, type Writer } from "./writers.ts";
@@ -14,7 +14,7 @@ export interface Backup {
 
 export async function readAcknowledged(castle: CastleCommand, writers: readonly Writer[]) {
   const read = async (writer: Writer) => [writer, (await readStatus(castle, writer)).acknowledged] as const;
-  return new Map(await mapLimit(writers, 2, read));
+  return new Map(await pMap(writers, read, { concurrency: 2 }));
 }
 
 /** @returns undefined if the output is not that of a backup */
@@ -50,9 +50,13 @@ export async function findDamage(
     const acknowledged = backup.acknowledged.get(writer) ?? Number.POSITIVE_INFINITY;
     return damage ?? (lastWrite < acknowledged ? `it has ${lastWrite} of ${acknowledged} writes` : undefined);
   };
-  const lines = await mapLimit(writers, 2, async (writer) => {
-    const damage = await describe(writer);
-    return damage === undefined ? [] : [`${writer.name} in ${backup.name}: ${damage}`];
-  });
+  const lines = await pMap(
+    writers,
+    async (writer) => {
+      const damage = await describe(writer);
+      return damage === undefined ? [] : [`${writer.name} in ${backup.name}: ${damage}`];
+    },
+    { concurrency: 2 },
+  );
   return lines.flat();
 }

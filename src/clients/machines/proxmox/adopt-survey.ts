@@ -1,3 +1,4 @@
+import pMap from "p-map";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { dropAdoption } from "../../../spec/adoption.ts";
@@ -5,7 +6,6 @@ import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import { hasGuestAgent } from "../../../spec/driver.ts";
 import { listVirtual } from "../../../spec/metal.ts";
 import { toSuccessor } from "../../../spec/successor.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import type { FoundMachine, MachineSurvey, NodeCards } from "../adoption.ts";
 import { describeChange } from "../plan.ts";
 import type { Machine } from "../provider.ts";
@@ -40,7 +40,9 @@ export function surveyMachines(
       throw adaptHint(error, access);
     });
     const listed = (await client.machines(signal)).filter(({ host }) => hosts.get(host) === "online");
-    const options = await mapLimit(listed, PARALLEL_CALLS, (one) => client.options(one, "current", signal));
+    const options = await pMap(listed, (one) => client.options(one, "current", signal), {
+      concurrency: PARALLEL_CALLS,
+    });
     const found = new Map<string, LiveMachine>();
     const machines = new Map<string, FoundMachine>();
     for (const node of nodes) {
@@ -60,10 +62,14 @@ export function surveyMachines(
     const api = { client, signal };
     const joinAccess = await readJoinAccess(api, access.pool);
     const guests = listed.filter((guest) => [...found.values()].some(({ vmid }) => vmid === guest.vmid));
-    const live = await mapLimit(guests, PARALLEL_CALLS, async (guest) => ({
-      ...(await readLive(api, guest, access.pool)),
-      snapshots: await listSnapshots(api, guest).catch(ignoreFailure),
-    }));
+    const live = await pMap(
+      guests,
+      async (guest) => ({
+        ...(await readLive(api, guest, access.pool)),
+        snapshots: await listSnapshots(api, guest).catch(ignoreFailure),
+      }),
+      { concurrency: PARALLEL_CALLS },
+    );
     const compare = (castle: Castle) => {
       const pairs = listVirtual(castle).flatMap((node) =>
         live

@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
 import { posix } from "node:path";
+import pMap from "p-map";
 import type { FileEntryWithStats, SFTPWrapper, Stats } from "ssh2";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import { FREE_SPACE } from "../folder.ts";
 import type { BackupStorage, ByteRange, SftpLocation } from "../storage.ts";
 import type { SftpServer, SshConnection } from "./connection.ts";
@@ -120,7 +120,9 @@ async function removeAbandoned(session: Session, folder: string): Promise<void> 
 
 function forEachChunk(bytes: number, work: (start: number, end: number) => Promise<unknown>) {
   const starts = Array.from({ length: Math.ceil(bytes / CHUNK_BYTES) }, (_, index) => index * CHUNK_BYTES);
-  return mapLimit(starts, PARALLEL_CHUNKS, (start) => work(start, Math.min(start + CHUNK_BYTES, bytes)));
+  return pMap(starts, (start) => work(start, Math.min(start + CHUNK_BYTES, bytes)), {
+    concurrency: PARALLEL_CHUNKS,
+  });
 }
 
 async function download(

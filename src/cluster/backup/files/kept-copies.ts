@@ -1,6 +1,6 @@
+import pMap from "p-map";
 import { z } from "zod";
 import { parseJson } from "../../../support/json.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import { heldShape } from "./contents.ts";
 import { originShape } from "./origin.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
@@ -41,10 +41,14 @@ const nameRecord = (castle: string, { snapshot }: StoredCopy) =>
 /** A record that cannot be parsed is left out, but its name still protects the snapshot. */
 export async function readRecords(storage: BackupStorage, castle: string): Promise<readonly StoredCopy[]> {
   const files = (await storage.list(keptFolder(castle))).filter(({ name }) => name.endsWith(".json"));
-  const records = await mapLimit(files, PARALLEL_READS, async ({ name }) => {
-    const text = await storage.read(`${keptFolder(castle)}/${name}`);
-    return recordShape.safeParse(parseJson(text?.toString() ?? "")).data ?? [];
-  });
+  const records = await pMap(
+    files,
+    async ({ name }) => {
+      const text = await storage.read(`${keptFolder(castle)}/${name}`);
+      return recordShape.safeParse(parseJson(text?.toString() ?? "")).data ?? [];
+    },
+    { concurrency: PARALLEL_READS },
+  );
   return records.flat();
 }
 

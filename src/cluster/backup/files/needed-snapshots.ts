@@ -1,5 +1,5 @@
+import pMap from "p-map";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import type { Secret } from "../../../support/secret.ts";
 import { originFileName, parseBackupName, volumesFileName } from "./file-name.ts";
 import { keptFolder } from "./kept-copies.ts";
@@ -22,9 +22,9 @@ export async function listNeededSnapshots(
 ): Promise<ReadonlySet<string>> {
   const { storage, castle } = place;
   const lists = (await storage.list()).filter(({ name }) => name.endsWith(volumesFileName("")));
-  const listed = await mapLimit(lists, PARALLEL_READS, async (file) =>
-    findIds(await readListed(storage, file), LISTED_ID),
-  );
+  const listed = await pMap(lists, async (file) => findIds(await readListed(storage, file), LISTED_ID), {
+    concurrency: PARALLEL_READS,
+  });
   // After the lists, because retention writes a record before it deletes the list.
   const kept = (await storage.list(keptFolder(castle))).flatMap(({ name }) => findIds(name));
   return new Set([...listed.flat(), ...kept, ...(await listOfRenamed(place, { identity, saves: true }))]);
@@ -47,22 +47,26 @@ export async function listOfRenamed(
       parseBackupName(name)?.castle !== castle &&
       !(names.has(originFileName(name)) && names.has(volumesFileName(name))),
   );
-  const needed = await mapLimit(renamed, 1, async ({ name, bytes }) => {
-    const file = `${keptFolder(castle)}/${name}.${bytes}.txt`;
-    const saved = await storage.read(file);
-    const sealed = identity && (await storage.read(name));
-    const contents =
-      identity &&
-      sealed &&
-      (await openStoredBackup({ storage, name }, sealed, identity).catch(ignoreFailure));
-    if (contents === undefined && saved !== undefined) return findIds(saved);
-    const ids =
-      contents === undefined
-        ? (await storage.list(`${castle}.volumes/snapshots`)).map((snapshot) => snapshot.name)
-        : (contents.manifest.volumes?.held ?? []).map(({ snapshot }) => snapshot);
-    if (saves && saved?.toString() !== ids.join("\n"))
-      await storage.write(file, Buffer.from(ids.join("\n"))).catch(ignoreFailure);
-    return ids;
-  });
+  const needed = await pMap(
+    renamed,
+    async ({ name, bytes }) => {
+      const file = `${keptFolder(castle)}/${name}.${bytes}.txt`;
+      const saved = await storage.read(file);
+      const sealed = identity && (await storage.read(name));
+      const contents =
+        identity &&
+        sealed &&
+        (await openStoredBackup({ storage, name }, sealed, identity).catch(ignoreFailure));
+      if (contents === undefined && saved !== undefined) return findIds(saved);
+      const ids =
+        contents === undefined
+          ? (await storage.list(`${castle}.volumes/snapshots`)).map((snapshot) => snapshot.name)
+          : (contents.manifest.volumes?.held ?? []).map(({ snapshot }) => snapshot);
+      if (saves && saved?.toString() !== ids.join("\n"))
+        await storage.write(file, Buffer.from(ids.join("\n"))).catch(ignoreFailure);
+      return ids;
+    },
+    { concurrency: 1 },
+  );
   return needed.flat();
 }

@@ -1,4 +1,4 @@
-import { mapLimit } from "../../../support/map-limit.ts";
+import pMap from "p-map";
 import { proofFileName } from "./file-name.ts";
 import { readRecords } from "./kept-copies.ts";
 import { hasWrongDate, sortByDate } from "./order.ts";
@@ -57,8 +57,11 @@ export async function readNewestBackups(place: BackupPlace, search: BackupSearch
   // A save has only some volumes, so it does not count.
   const detailed = count === 0 ? 0 : count + selected.filter(({ origin }) => origin?.save).length;
   const proved = selected.find(({ proof }) => proof !== undefined);
-  const backups = await mapLimit([...selected.entries()], PARALLEL_READS, async ([index, backup]) =>
-    index < detailed || backup === proved ? catalog.addProof(await catalog.addVolumes(backup)) : backup,
+  const backups = await pMap(
+    [...selected.entries()],
+    async ([index, backup]) =>
+      index < detailed || backup === proved ? catalog.addProof(await catalog.addVolumes(backup)) : backup,
+    { concurrency: PARALLEL_READS },
   );
   const others = newest.filter(({ name }) => forClaims && selected.every((one) => one.name !== name));
   const own = others.filter(
@@ -66,7 +69,11 @@ export async function readNewestBackups(place: BackupPlace, search: BackupSearch
   );
   const isComplete = newest.length === catalog.backups.length && backups.length <= detailed;
   const unreadBefore = isComplete ? undefined : (backups.slice(0, detailed).at(-1)?.taken ?? now);
-  return { backups, skipped: await mapLimit(own, PARALLEL_READS, catalog.addVolumes), unreadBefore };
+  return {
+    backups,
+    skipped: await pMap(own, catalog.addVolumes, { concurrency: PARALLEL_READS }),
+    unreadBefore,
+  };
 }
 
 /** Whether a backup that was not read may have this claim. */
@@ -99,7 +106,7 @@ async function readVerified(
   const later = candidates
     .slice(newest.length)
     .filter(({ name }) => (files.get(proofFileName(name))?.modified ?? Infinity) > provedAt);
-  return [...newest, ...(await mapLimit(later, PARALLEL_READS, read))];
+  return [...newest, ...(await pMap(later, read, { concurrency: PARALLEL_READS }))];
 }
 
 /** Reads in growing batches, until `count` of the results match. */
@@ -112,7 +119,7 @@ async function readUntil(
   let results: readonly StoredBackup[] = [];
   while (results.length < backups.length && results.filter(matches).length < count) {
     const batch = backups.slice(results.length, 2 * results.length + count);
-    results = [...results, ...(await mapLimit(batch, PARALLEL_READS, read))];
+    results = [...results, ...(await pMap(batch, read, { concurrency: PARALLEL_READS }))];
   }
   return results;
 }

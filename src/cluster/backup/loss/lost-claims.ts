@@ -1,3 +1,4 @@
+import pMap from "p-map";
 import type { SavedClaim } from "../files/contents.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { Nodes } from "../../../clients/kubernetes/model/core.ts";
@@ -8,7 +9,6 @@ import { type Effect, isDestructive, selectAffected } from "../../infrastructure
 import { readLedger } from "../../infrastructure/ledger/ledger.ts";
 import { findLeftVolume } from "../restore/cancel-restore.ts";
 import type { Castle } from "../../../spec/castle.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import { INSTANCE } from "../volumes/claims/base-backup.ts";
 import { nameSaved, readDefinitions } from "../volumes/claims/definitions.ts";
 import { findNesting } from "../volumes/claims/overlap.ts";
@@ -55,13 +55,17 @@ export function listHeldCandidates(
   holds: readonly RecoveryHold[],
   signal: AbortSignal,
 ): Promise<readonly Candidate[]> {
-  return mapLimit(holds, 1, async (hold) => ({
-    claim: formatClaim(hold.claim),
-    saved: hold.recovery.saved,
-    recovery: hold.recovery,
-    leftVolume: await findLeftVolume({ api, signal }, hold),
-    waits: "always",
-  }));
+  return pMap(
+    holds,
+    async (hold) => ({
+      claim: formatClaim(hold.claim),
+      saved: hold.recovery.saved,
+      recovery: hold.recovery,
+      leftVolume: await findLeftVolume({ api, signal }, hold),
+      waits: "always",
+    }),
+    { concurrency: 1 },
+  );
 }
 
 /**

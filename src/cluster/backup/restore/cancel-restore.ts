@@ -1,5 +1,5 @@
+import pMap from "p-map";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import { readBoundVolume } from "../volumes/claims/mounts.ts";
 import { TemporaryPods } from "../volumes/claims/temporary-pods.ts";
 import { listRecoveries, type RecoveryHold, releaseHolds } from "../volumes/holds.ts";
@@ -101,8 +101,10 @@ export async function cancelRestore(
     for (const incoming of folder.incoming) await discardIncoming(api, incoming, signal);
     return releaseHolds(api, folder.hold === undefined ? [] : [folder.hold], signal);
   }
-  const abandoned = await mapLimit(holds, 1, (hold) =>
-    abandonRestore({ ...access, report: () => undefined }, hold),
+  const abandoned = await pMap(
+    holds,
+    (hold) => abandonRestore({ ...access, report: () => undefined }, hold),
+    { concurrency: 1 },
   );
   const overwritten = new Set(
     holds.flatMap(({ claim, recovery }) => (recovery.overwrites ? formatClaim(claim) : [])),

@@ -1,9 +1,9 @@
+import pMap from "p-map";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
 import { pauseRemediation, resumeRemediation } from "../../../clients/flux/remediation.ts";
 import { asSubsteps, runStep } from "../../../support/journal/step.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import { allowPruning, warnOfFailedSyncs } from "../volumes/claims/argo.ts";
 import { isDeselected } from "../volumes/claims/copies.ts";
 import { overlaps } from "../volumes/claims/overlap.ts";
@@ -74,7 +74,7 @@ export async function recoverClaims(
   for (const group of groupHolds(holds)) {
     await attempt(group, async () => {
       await recovery.planHolds(api, group);
-      planned.push(await mapLimit(group, 1, update));
+      planned.push(await pMap(group, update, { concurrency: 1 }));
     });
   }
   let restored = 0;
@@ -86,7 +86,9 @@ export async function recoverClaims(
       for (const { claim } of group) recovery.checked.add(formatClaim(claim));
     });
   await runStep(report, { id, title: "Claims have their data" }, async () => {
-    await withApiRetry(run, () => pods.during(() => mapLimit(planned, PARALLEL_GROUPS, recover)));
+    await withApiRetry(run, () =>
+      pods.during(() => pMap(planned, recover, { concurrency: PARALLEL_GROUPS })),
+    );
     const failed = recovery.failures.length;
     return {
       detail: `${holds.length} checked, ${restored} restored${failed === 0 ? "" : `, ${failed} failed`}`,

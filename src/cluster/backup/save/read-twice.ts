@@ -1,8 +1,8 @@
+import pMap from "p-map";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
 import { formatBytes } from "../../../support/format.ts";
 import { runStep } from "../../../support/journal/step.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import type { HeldVolume } from "../files/contents.ts";
 import { type ClaimRun, PARALLEL_COPIES, readEarlier } from "../volumes/claims/snapshot-claims.ts";
 import type { TemporaryPods } from "../volumes/claims/temporary-pods.ts";
@@ -75,10 +75,14 @@ async function forEachClaim<Item extends { readonly claim: string }, Result>(
   items: readonly Item[],
   work: (item: Item) => Promise<Result | undefined>,
 ): Promise<readonly Result[]> {
-  const settled = await mapLimit(items, PARALLEL_COPIES, async (item) => {
-    const [result] = await Promise.allSettled([work(item)]);
-    return { claim: item.claim, result };
-  });
+  const settled = await pMap(
+    items,
+    async (item) => {
+      const [result] = await Promise.allSettled([work(item)]);
+      return { claim: item.claim, result };
+    },
+    { concurrency: PARALLEL_COPIES },
+  );
   return settled.flatMap(({ claim, result }): Result[] => {
     if (result.status === "fulfilled") return result.value === undefined ? [] : [result.value];
     if (!isFailure(result.reason)) throw result.reason;

@@ -1,3 +1,4 @@
+import pMap from "p-map";
 import { z } from "zod";
 import { parseBackupName } from "../files/file-name.ts";
 import { listNeededSnapshots } from "../files/needed-snapshots.ts";
@@ -5,7 +6,6 @@ import { isSameOrigin } from "../files/origin.ts";
 import { readBackups } from "../files/stored-backups.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import type { Secret } from "../../../support/secret.ts";
 import type { LockedDisks } from "./backup-lock.ts";
 import { listMovers, type TemporaryMover } from "../../volumes/mover.ts";
@@ -73,10 +73,14 @@ export async function removeLeftovers(repository: VolumeRepository): Promise<voi
   // A restic that could not remove them has left its lock too.
   if ("s3" in storage.location || (await listIds(repository, "locks")).length === 0) return;
   const folders = Array.from({ length: 256 }, (_, index) => `data/${index.toString(16).padStart(2, "0")}`);
-  await mapLimit(["index", "snapshots", ...folders], 16, async (folder) => {
-    for (const { name } of await storage.list(`${castle}.volumes/${folder}`))
-      if (name.includes("-restic-temp-")) await storage.remove(`${castle}.volumes/${folder}/${name}`);
-  });
+  await pMap(
+    ["index", "snapshots", ...folders],
+    async (folder) => {
+      for (const { name } of await storage.list(`${castle}.volumes/${folder}`))
+        if (name.includes("-restic-temp-")) await storage.remove(`${castle}.volumes/${folder}/${name}`);
+    },
+    { concurrency: 16 },
+  );
 }
 
 /** Creates the repository on first use, and removes what a killed backup left in it. */

@@ -1,3 +1,4 @@
+import pMap from "p-map";
 import { z } from "zod";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import {
@@ -43,7 +44,6 @@ import {
 } from "../../../clients/kubernetes/model/workload.ts";
 import { FLUX_NAMESPACE } from "../../../manifests/platform/flux-controller.ts";
 import type { ClusterObjects, ObjectKind } from "../../../manifests/read/objects/cluster-objects.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import { manifestOf } from "../../../manifests/read/objects/manifest.ts";
 
 type Item = Readonly<Record<string, unknown>>;
@@ -158,7 +158,7 @@ async function readLists(
       (item) => manifestOf({ ...(keep?.(item) ?? item), apiVersion, kind }, "cluster") ?? [],
     );
   };
-  return { objects: (await mapLimit(queries, PARALLEL_CALLS, read)).flat(), unread };
+  return { objects: (await pMap(queries, read, { concurrency: PARALLEL_CALLS })).flat(), unread };
 }
 
 async function readVersion(api: Api, signal: AbortSignal): Promise<string> {

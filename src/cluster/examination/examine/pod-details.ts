@@ -1,9 +1,9 @@
+import pMap from "p-map";
 import { isFailure } from "../../../support/errors/failure.ts";
 import { ConfigMaps, Secrets } from "../../../clients/kubernetes/model/core.ts";
 import { objectPath } from "../../../clients/kubernetes/model/kind.ts";
 import { Pods } from "../../../clients/kubernetes/model/pod.ts";
 import type { Api } from "../../../clients/kubernetes/model/read.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import { abortAfter } from "../../../support/abort-after.ts";
 import { type Crash, listCrashes } from "../crashes.ts";
 import type { DoctorInput } from "../rule.ts";
@@ -48,26 +48,34 @@ export async function readPodDetails(
   const contents = new Map<string, Content>();
   const keys = new Map<string, readonly string[] | "absent">();
   const unique = [...new Map(references.map((one) => [objectName(one), one]))];
-  await mapLimit(unique, PARALLEL_CALLS, async ([object, { kind, namespace, name }]) => {
-    const { status, body } = await get(
-      objectPath(kind === "Secret" ? Secrets : ConfigMaps, { namespace, name: encodeURIComponent(name) }),
-    );
-    const { data = {}, binaryData } = ConfigMaps.shape.safeParse(body).data ?? {};
-    contents.set(object, { status, data });
-    if (status === 404) keys.set(object, "absent");
-    if (status === 200) keys.set(object, Object.keys({ ...data, ...binaryData }));
-  });
+  await pMap(
+    unique,
+    async ([object, { kind, namespace, name }]) => {
+      const { status, body } = await get(
+        objectPath(kind === "Secret" ? Secrets : ConfigMaps, { namespace, name: encodeURIComponent(name) }),
+      );
+      const { data = {}, binaryData } = ConfigMaps.shape.safeParse(body).data ?? {};
+      contents.set(object, { status, data });
+      if (status === 404) keys.set(object, "absent");
+      if (status === 200) keys.set(object, Object.keys({ ...data, ...binaryData }));
+    },
+    { concurrency: PARALLEL_CALLS },
+  );
   const logs = new Map<string, readonly string[]>();
-  await mapLimit(crashes, PARALLEL_CALLS, async (crash) => {
-    const secrets = collectSecrets(crash, contents);
-    if (secrets === undefined) return;
-    const { status, body } = await get(buildLogPath(crash));
-    if (status !== 200) return;
-    const text = typeof body === "string" ? body : JSON.stringify(body);
-    // The limit may have cut a secret in two.
-    const whole = Buffer.byteLength(text) < LOG_BYTES ? text : text.slice(0, text.lastIndexOf("\n") + 1);
-    logs.set(crash.key, quoteLog(whole, secrets).slice(-LOG_LINES));
-  });
+  await pMap(
+    crashes,
+    async (crash) => {
+      const secrets = collectSecrets(crash, contents);
+      if (secrets === undefined) return;
+      const { status, body } = await get(buildLogPath(crash));
+      if (status !== 200) return;
+      const text = typeof body === "string" ? body : JSON.stringify(body);
+      // The limit may have cut a secret in two.
+      const whole = Buffer.byteLength(text) < LOG_BYTES ? text : text.slice(0, text.lastIndexOf("\n") + 1);
+      logs.set(crash.key, quoteLog(whole, secrets).slice(-LOG_LINES));
+    },
+    { concurrency: PARALLEL_CALLS },
+  );
   return { keys, logs };
 }
 

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import pMap from "p-map";
 import { z } from "zod";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { applyObjects, PARALLEL_CALLS } from "../../../clients/kubernetes/apply.ts";
@@ -9,7 +10,6 @@ import { isRoot } from "../../../manifests/platform/flux-sync.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { isFallback } from "../../../manifests/platform/flux-kept.ts";
 import { ignoreCode, ignoreFailure } from "../../../support/errors/failure.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import { tryPoll } from "../../../support/poll.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
 import { assertNoForeignFlux, findForeignFlux } from "./foreign-flux.ts";
@@ -85,9 +85,9 @@ async function applyMissing(
 ): Promise<void> {
   assertNoForeignFlux(await findForeignFlux(api, flux, signal));
   const resources = new Resources(api);
-  const current = await mapLimit(flux, PARALLEL_CALLS, (object) =>
-    readObject(api, resources, object, signal),
-  );
+  const current = await pMap(flux, (object) => readObject(api, resources, object, signal), {
+    concurrency: PARALLEL_CALLS,
+  });
   const missing = flux.filter(
     (object, index) =>
       current[index] === undefined ||

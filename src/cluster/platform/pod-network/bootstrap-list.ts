@@ -1,3 +1,4 @@
+import pMap from "p-map";
 import { z } from "zod";
 import { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { applyObjects, PARALLEL_CALLS } from "../../../clients/kubernetes/apply.ts";
@@ -11,7 +12,6 @@ import { objectName } from "../../../clients/kubernetes/object.ts";
 import type { Metadata } from "../../../clients/kubernetes/model/meta.ts";
 import { groupBy } from "../../../support/group-by.ts";
 import { parseJson } from "../../../support/json.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
 import { applyBootstrap, type Cluster, ensureNamespace, type InstallRun } from "./install.ts";
@@ -84,10 +84,14 @@ export async function planBootstrapList({ castle, signal }: PlanRun, api: Kubern
     const isTaken = findManager([found[index]], { helm: true }) !== undefined;
     decide(name, versions.get(name), found[index] !== undefined, isTaken);
   }
-  const due = await mapLimit(entries, PARALLEL_CALLS, async ({ manifests, chart }) => ({
-    manifests: manifests.filter((one) => record[nameObject(one)]?.state === "pending"),
-    chart: chart && (await isChartDue(chart)) ? chart : undefined,
-  }));
+  const due = await pMap(
+    entries,
+    async ({ manifests, chart }) => ({
+      manifests: manifests.filter((one) => record[nameObject(one)]?.state === "pending"),
+      chart: chart && (await isChartDue(chart)) ? chart : undefined,
+    }),
+    { concurrency: PARALLEL_CALLS },
+  );
   return { due, record };
 }
 

@@ -1,5 +1,6 @@
 import { readFile, stat } from "node:fs/promises";
 import { resolve } from "node:path";
+import pMap from "p-map";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { PARALLEL_CALLS } from "../../../clients/kubernetes/apply.ts";
 import { readRevision } from "../../../clients/kubernetes/helm.ts";
@@ -14,7 +15,6 @@ import { buildCiliumValues } from "../../../manifests/platform/cilium-values.ts"
 import { CILIUM_RELEASE } from "../../../manifests/platform/cilium.ts";
 import type { Bootstrap, BootstrapChart, BootstrapManifest, Castle } from "../../../spec/castle.ts";
 import { ignoreCode } from "../../../support/errors/failure.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import { sha256 } from "../../../support/sha256.ts";
 import { sortKeys } from "../../../support/sort-keys.ts";
 import { versions } from "../../../support/versions.ts";
@@ -153,10 +153,14 @@ export function readObjects(
   signal: AbortSignal,
 ) {
   const resources = new Resources(api);
-  return mapLimit(manifests, PARALLEL_CALLS, async (object) => {
-    const path = await resources.path(object, signal).catch(ignoreUnknownKind);
-    return path === undefined ? undefined : readIfExists(api, { path, shape: objectShape, signal });
-  });
+  return pMap(
+    manifests,
+    async (object) => {
+      const path = await resources.path(object, signal).catch(ignoreUnknownKind);
+      return path === undefined ? undefined : readIfExists(api, { path, shape: objectShape, signal });
+    },
+    { concurrency: PARALLEL_CALLS },
+  );
 }
 
 export const ignoreUnknownKind = ignoreCode("kubernetes/unknown-kind");

@@ -1,3 +1,4 @@
+import pMap from "p-map";
 import { ignoreUnreachableApi, isFailure } from "../../../support/errors/failure.ts";
 import { objectPath } from "../../../clients/kubernetes/model/kind.ts";
 import { type Service, Services } from "../../../clients/kubernetes/model/network.ts";
@@ -7,7 +8,6 @@ import { hasLabels, isReady, strings } from "../../../clients/kubernetes/model/m
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { isApiServerError } from "../../../clients/kubernetes/read-resource.ts";
 import { parseJson } from "../../../support/json.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import { type Check, type Checks, nameObject } from "./checks.ts";
 
 const PARALLEL_SERVICES = 8;
@@ -36,14 +36,18 @@ export async function checkServices(
             hasLabels(pod.metadata.labels, service.spec.selector),
         )),
   );
-  const checks = await mapLimit(services, PARALLEL_SERVICES, async (service) => {
-    const ports = service.spec.ports.filter(({ protocol = "TCP" }) => protocol === "TCP");
-    const answers = await Promise.all(
-      ports.map(async (port) => ({ ...port, status: await requestStatus(api, service, port, signal) })),
-    );
-    const check = assessResponses(answers, base?.get(nameObject(service))?.responses);
-    return check === undefined ? [] : [[nameObject(service), check] as const];
-  });
+  const checks = await pMap(
+    services,
+    async (service) => {
+      const ports = service.spec.ports.filter(({ protocol = "TCP" }) => protocol === "TCP");
+      const answers = await Promise.all(
+        ports.map(async (port) => ({ ...port, status: await requestStatus(api, service, port, signal) })),
+      );
+      const check = assessResponses(answers, base?.get(nameObject(service))?.responses);
+      return check === undefined ? [] : [[nameObject(service), check] as const];
+    },
+    { concurrency: PARALLEL_SERVICES },
+  );
   return new Map(checks.flat());
 }
 

@@ -1,5 +1,6 @@
 import { availableParallelism } from "node:os";
 import { dirname, relative } from "node:path";
+import pMap from "p-map";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
 import { isApp } from "../../../manifests/read/repository/apps.ts";
 import { isFluxApp } from "../../../manifests/read/repository/flux.ts";
@@ -7,7 +8,6 @@ import { type BuiltObject, groupOf, nameOf } from "../../../manifests/read/repos
 import type { Root } from "../../../manifests/read/repository/roots.ts";
 import { isBelow } from "../../../manifests/read/repository/source-files.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import { sha256 } from "../../../support/sha256.ts";
 import { sortKeys } from "../../../support/sort-keys.ts";
 import { formatObject } from "../owner.ts";
@@ -93,11 +93,15 @@ export class Entry {
         return [{ task, manifest }];
       });
       assertWithinLimits(started.size, level[0]?.task.parents.length ?? 0);
-      const rendered = await mapLimit(level, PARALLEL_BUILDS, async ({ task, manifest }) => {
-        const owner = this.#reuse(this.#results.get(task)) ?? (await this.#renderOwner(task, manifest));
-        this.#results.set(task, owner);
-        return owner;
-      });
+      const rendered = await pMap(
+        level,
+        async ({ task, manifest }) => {
+          const owner = this.#reuse(this.#results.get(task)) ?? (await this.#renderOwner(task, manifest));
+          this.#results.set(task, owner);
+          return owner;
+        },
+        { concurrency: PARALLEL_BUILDS },
+      );
       const jobs = rendered.flatMap((owner) => {
         const { name, built, objects, parents, destination, files } = owner;
         owners.set(name, owner);

@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
+import pMap from "p-map";
 import type { YamlFile } from "../../../manifests/read/objects/yaml-documents.ts";
 import { isFluxApp } from "../../../manifests/read/repository/flux.ts";
 import { findRoots } from "../../../manifests/read/repository/roots.ts";
 import { SourceFiles } from "../../../manifests/read/repository/source-files.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import { indexObjects } from "../owner.ts";
 import { Builder, type RenderTools } from "./builder.ts";
 import { findClusters } from "./clusters.ts";
@@ -62,7 +62,7 @@ export async function renderTrees(
     const clusters = findClusters(old, next);
     for (const name of clusters.flatMap((one) => listNeeded(one, isWanted))) shared.needed.add(name);
     const results = await Promise.all(
-      [old, next].map((entries) => mapLimit(entries, 2, (entry) => entry.render())),
+      [old, next].map((entries) => pMap(entries, (entry) => entry.render(), { concurrency: 2 })),
     );
     if (!results.flat().includes(true)) return { clusters, sources };
   }

@@ -1,5 +1,6 @@
 import { createReadStream } from "node:fs";
 import { readFile } from "node:fs/promises";
+import pMap from "p-map";
 import { z } from "zod";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
@@ -7,7 +8,6 @@ import { type Descriptor, mediaTypes } from "../../../clients/registry/descripto
 import { pushImage } from "../../../clients/registry/image-push.ts";
 import { blobFile, readLayoutImage } from "../../../clients/registry/layout-image.ts";
 import { parseJson } from "../../../support/json.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import { tryPoll } from "../../../support/poll.ts";
 import type { PackedRelease } from "../release.ts";
 import type { Delivery, ReleaseName } from "./delivery.ts";
@@ -60,19 +60,23 @@ export async function pushRelease(
   const { mountFrom = repository } = options;
   const mount = mountFrom === repository ? {} : { mountFrom };
   let done = 0;
-  await mapLimit(blobs, MAX_PARALLEL_PUSHES, async (blob) => {
-    const { size } = blob;
-    const content = () => createReadStream(blobFile(release.layout, blob.digest));
-    const what = (await registry.hasBlob(repository, blob.digest))
-      ? "present"
-      : await registry.pushBlob({ repository, blob, content, signal, ...mount });
-    if (what === "uploaded") {
-      pushed.uploaded.blobs += 1;
-      pushed.uploaded.bytes += size;
-    } else pushed[what] += 1;
-    done += size;
-    options.onProgress?.(done, total);
-  });
+  await pMap(
+    blobs,
+    async (blob) => {
+      const { size } = blob;
+      const content = () => createReadStream(blobFile(release.layout, blob.digest));
+      const what = (await registry.hasBlob(repository, blob.digest))
+        ? "present"
+        : await registry.pushBlob({ repository, blob, content, signal, ...mount });
+      if (what === "uploaded") {
+        pushed.uploaded.blobs += 1;
+        pushed.uploaded.bytes += size;
+      } else pushed[what] += 1;
+      done += size;
+      options.onProgress?.(done, total);
+    },
+    { concurrency: MAX_PARALLEL_PUSHES },
+  );
   const [sbomWarning] = await Promise.all([
     registry.pushManifest(repository, release.digest, manifest).then(() => pushSbom(delivery, release)),
     pushBase(delivery, release),

@@ -1,9 +1,9 @@
 import { posix } from "node:path";
+import pMap from "p-map";
 import { z } from "zod";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { flag, text } from "../../../clients/kubernetes/model/meta.ts";
 import { parseJson } from "../../../support/json.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import type { TalosClient } from "../../../clients/talos/client.ts";
 import { listNodeFolder, readModifiedTimes, readNodeFile } from "../../../clients/talos/files.ts";
 import type { SurveyedNode } from "../survey-nodes.ts";
@@ -144,18 +144,24 @@ async function readDisk(client: TalosClient, nodeID: string, diskPath: string, s
   const diskID = (await readJson(DISK_CONFIG, configShape))?.diskUUID ?? "";
   const root = posix.join(diskPath, "replicas");
   const names = [...((await readModifiedTimes(client, root, { signal }).catch(ignoreMissing))?.keys() ?? [])];
-  const folders = await mapLimit(names, PARALLEL_READS, async (name): Promise<readonly ReplicaFolder[]> => {
-    const volume = FOLDER_NAME.exec(name)?.[1];
-    if (volume === undefined) return [];
-    const times = await readModifiedTimes(client, `${root}/${name}`, { signal }).catch(ignoreMissing);
-    if (times === undefined || times.size === 0) return [];
-    // After the times, so that a rebuild that has just begun does not count as a write.
-    const meta = await readJson(`replicas/${name}/volume.meta`, metaShape);
-    // A snapshot may have replaced the head file in between.
-    const heads = [...times].flatMap(([file, time]) => (/^volume-head-\d+\.img$/.test(file) ? time : []));
-    const modified = Math.max(0, ...heads);
-    const place = { nodeID, diskID, diskPath, dataDirectoryName: name };
-    return [{ volume, place, meta: heads.length > 0 ? meta : undefined, modified, firstModified: modified }];
-  });
+  const folders = await pMap(
+    names,
+    async (name): Promise<readonly ReplicaFolder[]> => {
+      const volume = FOLDER_NAME.exec(name)?.[1];
+      if (volume === undefined) return [];
+      const times = await readModifiedTimes(client, `${root}/${name}`, { signal }).catch(ignoreMissing);
+      if (times === undefined || times.size === 0) return [];
+      // After the times, so that a rebuild that has just begun does not count as a write.
+      const meta = await readJson(`replicas/${name}/volume.meta`, metaShape);
+      // A snapshot may have replaced the head file in between.
+      const heads = [...times].flatMap(([file, time]) => (/^volume-head-\d+\.img$/.test(file) ? time : []));
+      const modified = Math.max(0, ...heads);
+      const place = { nodeID, diskID, diskPath, dataDirectoryName: name };
+      return [
+        { volume, place, meta: heads.length > 0 ? meta : undefined, modified, firstModified: modified },
+      ];
+    },
+    { concurrency: PARALLEL_READS },
+  );
   return { uuid: diskID, folders: folders.flat() };
 }

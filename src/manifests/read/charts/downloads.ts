@@ -10,7 +10,7 @@ import { RegistryClient } from "../../../clients/registry/registry-client.ts";
 import { downloadFile, downloadText } from "../../../support/download.ts";
 import type { Environment } from "../../../support/http.ts";
 import { parseJson } from "../../../support/json.ts";
-import { createLimiter } from "../../../support/map-limit.ts";
+import { createLimiter } from "../../../support/limiter.ts";
 import { memoize } from "../../../support/memoize.ts";
 import { sha256 } from "../../../support/sha256.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";

@@ -1,7 +1,7 @@
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
-import { createLimiter } from "../../../support/map-limit.ts";
+import { createLimiter } from "../../../support/limiter.ts";
 import { versions } from "../../../support/versions.ts";
 import { LimitedProgram, type RunSettings } from "../limited-program.ts";
 import type { Fields } from "../repository/objects.ts";

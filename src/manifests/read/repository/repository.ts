@@ -1,6 +1,6 @@
 import { availableParallelism } from "node:os";
 import { dirname, join } from "node:path";
-import { mapLimit } from "../../../support/map-limit.ts";
+import pMap from "p-map";
 import type { RuleFinding } from "../finding.ts";
 import type { UnseenObjects } from "../objects/input.ts";
 import { type Manifest, manifestOf } from "../objects/manifest.ts";
@@ -118,10 +118,14 @@ class Renderer {
           return [{ ...job, app, cluster: app.cluster ?? job.cluster }];
         });
       });
-      const builds = await mapLimit(jobs, PARALLEL_BUILDS, async (job) => ({
-        ...job,
-        ...(await this.#buildApp(job.app, job.isLeftOver)),
-      }));
+      const builds = await pMap(
+        jobs,
+        async (job) => ({
+          ...job,
+          ...(await this.#buildApp(job.app, job.isLeftOver)),
+        }),
+        { concurrency: PARALLEL_BUILDS },
+      );
       level = builds.flatMap(({ object: appliedBy, cluster, isLeftOver, objects, unseen }) => {
         clusterOf(cluster).unseen.push(...unseen);
         for (const one of objects) clusterOf(cluster).objects.set(keyOf(one), { ...one, appliedBy });
@@ -184,15 +188,19 @@ class Renderer {
     const topmost = all.filter(
       ({ file, tree }) => !all.some((other) => other.tree.files.has(file) && !tree.files.has(other.file)),
     );
-    return mapLimit(topmost, PARALLEL_BUILDS, async ({ tree }) => {
-      const build = await this.#buildTree(tree);
-      const source = `kustomization ${files.show(tree.root.folder)}`;
-      // A kustomization in a chart is built after Helm has written its input.
-      const isInChart = files.isFile(join(tree.root.folder, "Chart.yaml"));
-      this.#report.addProblems(build, source, isLeftOver || isInChart ? "warning" : "critical");
-      const broken = build.problems.map(({ place }) => ({ source, origin: place }));
-      return { ...this.#createCluster(build.objects, [...build.unseen, ...broken]), isLeftOver };
-    });
+    return pMap(
+      topmost,
+      async ({ tree }) => {
+        const build = await this.#buildTree(tree);
+        const source = `kustomization ${files.show(tree.root.folder)}`;
+        // A kustomization in a chart is built after Helm has written its input.
+        const isInChart = files.isFile(join(tree.root.folder, "Chart.yaml"));
+        this.#report.addProblems(build, source, isLeftOver || isInChart ? "warning" : "critical");
+        const broken = build.problems.map(({ place }) => ({ source, origin: place }));
+        return { ...this.#createCluster(build.objects, [...build.unseen, ...broken]), isLeftOver };
+      },
+      { concurrency: PARALLEL_BUILDS },
+    );
   }
 
   #isBelowApp(file: string): boolean {

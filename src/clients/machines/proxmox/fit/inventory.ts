@@ -1,6 +1,6 @@
+import pMap from "p-map";
 import { CastleError } from "../../../../support/errors/castle-error.ts";
 import { addressPattern } from "../../../../spec/address.ts";
-import { mapLimit } from "../../../../support/map-limit.ts";
 import type { Guest, ProxmoxClient } from "../proxmox-client.ts";
 import {
   ClusterStatusResponse,
@@ -35,9 +35,8 @@ export async function readInventory(client: ProxmoxClient, signal: AbortSignal) 
   const listed = await client.get("nodes", NodesResponse, signal);
   const hosts: ProxmoxHost[] = [];
   const unavailable = new Map<string, string>();
-  await mapLimit(
+  await pMap(
     listed,
-    PARALLEL_CALLS,
     async ({ node, status, maxcpu = Infinity, maxmem = Infinity, mem = 0 }) => {
       try {
         if (status === "offline") unavailable.set(node, "it is offline");
@@ -53,10 +52,13 @@ export async function readInventory(client: ProxmoxClient, signal: AbortSignal) 
         unavailable.set(node, error.message);
       }
     },
+    { concurrency: PARALLEL_CALLS },
   );
   const guests = await client.guests(signal);
   const reachable = guests.filter(({ host }) => hosts.some(({ name }) => name === host));
-  const ofGuests = await mapLimit(reachable, PARALLEL_CALLS, (guest) => readAddresses(client, guest, signal));
+  const ofGuests = await pMap(reachable, (guest) => readAddresses(client, guest, signal), {
+    concurrency: PARALLEL_CALLS,
+  });
   // This list also has the addresses of hosts that are offline.
   const members = await client.get("cluster/status", ClusterStatusResponse, signal).catch(ignoreRefusal);
   return {

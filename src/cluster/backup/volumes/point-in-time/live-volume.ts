@@ -1,5 +1,5 @@
 import type { VolumeLocation } from "../../../../manifests/platform/storage/layout.ts";
-import { createLimiter } from "../../../../support/map-limit.ts";
+import { createLimiter } from "../../../../support/limiter.ts";
 import type { Bind } from "../../../volumes/mover.ts";
 import type { HeldVolume } from "../../files/contents.ts";
 import type { TemporaryPods } from "../claims/temporary-pods.ts";
