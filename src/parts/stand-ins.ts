@@ -1,7 +1,7 @@
 import { copyFile, link, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join, relative, sep } from "node:path";
+import { groupBy } from "es-toolkit";
 import { exists } from "../support/exists.ts";
-import { groupBy } from "../support/group-by.ts";
 
 /** Folder of a pinned module with packages that are compiled instead of upstream's of the same path. */
 const FOLDER = "instead";
@@ -31,7 +31,7 @@ export async function prepareStandIns({
   const text = await readFile(pins, "utf8");
   const modules = groupBy(packages, (path) => moduleOf(path, text));
   const replaced: string[] = [];
-  for (const [module, paths] of modules) {
+  for (const [module, paths] of Object.entries(modules)) {
     const folder = join(work, String(replaced.length));
     await linkTree(await findSources(module), folder);
     for (const path of paths) {
@@ -45,7 +45,7 @@ export async function prepareStandIns({
   }
   const modfile = join(work, "go.mod");
   // Go allows one replacement per module, and the copied sources already come from the pinned replacement.
-  const others = text.split("\n").filter((line) => !modules.has(replacedModule(line) ?? ""));
+  const others = text.split("\n").filter((line) => !Object.hasOwn(modules, replacedModule(line) ?? ""));
   await writeFile(modfile, `${[...others, ...replaced].join("\n")}\n`);
   await copyFile(pins.replace(/mod$/, "sum"), join(work, "go.sum"));
   return modfile;

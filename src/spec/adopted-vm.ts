@@ -1,4 +1,4 @@
-import { mapValues } from "../support/map-values.ts";
+import { mapValues } from "es-toolkit";
 import type { CastleNode } from "./castle.ts";
 import { isMapping } from "./config-tree.ts";
 import { formatOption, proxmoxOptions } from "./proxmox-options.ts";

@@ -1,4 +1,4 @@
-import { mapValues } from "../support/map-values.ts";
+import { mapValues } from "es-toolkit";
 import type { MachinePatch } from "./castle.ts";
 import type { Path } from "./problem.ts";
 

@@ -14,6 +14,13 @@ export function nearest(
   return best?.candidate;
 }
 
+/** Equal except for case, or for one edit in a word of at least four letters: "Isuser" for "Issuer", not "Pod" for "Pad". */
+export function isTypo(one: string, other: string): boolean {
+  const allowance = one.length < 4 ? 0 : 1;
+  if (Math.abs(one.length - other.length) > allowance) return false;
+  return editDistance(one.toLowerCase(), other.toLowerCase()) <= allowance;
+}
+
 /** Insertions, deletions, substitutions and swaps of adjacent letters, one each. */
 function editDistance(from: string, to: string): number {
   let beforeLast: number[] = [];

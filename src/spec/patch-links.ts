@@ -1,4 +1,4 @@
-import { mapValues } from "../support/map-values.ts";
+import { mapValues } from "es-toolkit";
 import type { MachinePatch, UserPatch } from "./castle.ts";
 import { getAt, getList, isDeletion, isMapping, setAt } from "./config-tree.ts";
 

@@ -1,5 +1,5 @@
+import { mapValues } from "es-toolkit";
 import { z } from "zod";
-import { mapValues } from "../support/map-values.ts";
 import type { CastleNode } from "./castle.ts";
 import { isMapping } from "./config-tree.ts";
 import { Draft, type ProblemText } from "./draft.ts";

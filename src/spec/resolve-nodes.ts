@@ -1,4 +1,4 @@
-import { mapValues } from "../support/map-values.ts";
+import { mapValues } from "es-toolkit";
 import { formatAddress } from "./address.ts";
 import { resolveAdoption } from "./adoption.ts";
 import type { CastleNode, NetworkCard, Role } from "./castle.ts";

@@ -1,4 +1,4 @@
-import { mapValues } from "../support/map-values.ts";
+import { mapValues } from "es-toolkit";
 import { Secret } from "../support/secret.ts";
 import { formatRange } from "./address.ts";
 import type { Castle, IssuerSettings, Site } from "./castle.ts";

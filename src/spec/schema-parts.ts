@@ -1,5 +1,5 @@
+import { mapValues } from "es-toolkit";
 import { z } from "zod";
-import { mapValues } from "../support/map-values.ts";
 import { addressPattern } from "./address.ts";
 import { guessSize, sizePattern } from "./size.ts";
 
@@ -47,7 +47,7 @@ export function sectionRequiring<const Key extends string, Shape extends Record<
   required: readonly Key[],
   shape: Shape,
 ) {
-  const keys = mapValues<z.ZodType, z.ZodType>(shape, (value, key) =>
+  const keys = mapValues<Record<string, z.ZodType>, string, z.ZodType>(shape, (value, key) =>
     required.some((one) => one === key) ? value : value.optional(),
   );
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- mapValues widens the keys

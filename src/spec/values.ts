@@ -1,4 +1,4 @@
-import { mapValues } from "../support/map-values.ts";
+import { mapValues } from "es-toolkit";
 import { Secret } from "../support/secret.ts";
 import { sha256 } from "../support/sha256.ts";
 import type { Castle } from "./castle.ts";

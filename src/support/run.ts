@@ -1,7 +1,7 @@
 import { env as ownEnvironment } from "node:process";
+import { mapValues } from "es-toolkit";
 import { CastleError } from "./errors/castle-error.ts";
 import { FREE_DISK } from "./disk-full.ts";
-import { mapValues } from "./map-values.ts";
 import { type ProgramResult, runProgram } from "./program.ts";
 import { Secret } from "./secret.ts";
 

@@ -1,6 +1,6 @@
+import { mapValues } from "es-toolkit";
 import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { mapValues } from "../../support/map-values.ts";
 import type { KubernetesApi } from "./api.ts";
 import { Secrets } from "./model/core.ts";
 import { listPath } from "./model/kind.ts";

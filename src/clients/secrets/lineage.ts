@@ -1,4 +1,4 @@
-import { mapValues } from "../../support/map-values.ts";
+import { mapValues } from "es-toolkit";
 import { decryptVersion, identifyVersion, joinIds, listRoots, type Version } from "./version.ts";
 import type { Secret } from "../../support/secret.ts";
 

@@ -1,8 +1,8 @@
+import { mapValues } from "es-toolkit";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { CastleNode, MachinePatch } from "../../spec/castle.ts";
 import { isMapping } from "../../spec/config-tree.ts";
 import { UNKNOWN_MAC } from "../../spec/successor.ts";
-import { mapValues } from "../../support/map-values.ts";
 import {
   type Card,
   type CardReference,

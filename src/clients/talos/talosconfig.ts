@@ -1,8 +1,8 @@
 import { createPrivateKey } from "node:crypto";
+import { mapValues } from "es-toolkit";
 import { parse, stringify } from "yaml";
 import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { mapValues } from "../../support/map-values.ts";
 import { Secret } from "../../support/secret.ts";
 import { tryCall } from "../../support/try-call.ts";
 

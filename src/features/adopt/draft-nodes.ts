@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { groupBy } from "es-toolkit";
 import type { MachineSurvey } from "../../clients/machines/adoption.ts";
 import type { VmShape } from "../../spec/adopted-vm.ts";
 import type { MachinePatch } from "../../spec/castle.ts";
@@ -6,7 +7,6 @@ import { getAt, setAt } from "../../spec/config-tree.ts";
 import { locatePool } from "../../spec/edit/pool-section.ts";
 import { dropDomain } from "../../spec/identity.ts";
 import { splitDocuments } from "../../clients/talos/config-text.ts";
-import { groupBy } from "../../support/group-by.ts";
 import type { LiveNode } from "./read-nodes.ts";
 
 /** A node with the keys of castle.yaml that describe its machine; those below `proxmox` are written as paths. */
@@ -119,8 +119,8 @@ function groupWorkers(workers: readonly Member[]): readonly (readonly [string, r
     const shape = Object.entries(settings).filter(([key]) => !OF_ONE_NODE.has(key));
     return JSON.stringify(shape.sort(([one], [other]) => one.localeCompare(other)));
   });
-  const metal = sets.get("metal") ?? [];
-  const virtual = [...sets.values()]
+  const metal = sets["metal"] ?? [];
+  const virtual = Object.values(sets)
     .filter((set) => set !== metal)
     .sort((one, other) => other.length - one.length);
   const named = virtual.slice(1).filter((set) => set.length > 1);

@@ -1,9 +1,9 @@
 import { resolve } from "node:path";
+import { mapValues } from "es-toolkit";
 import type { HostContext } from "../../cluster/context/context.ts";
 import { loadCastle } from "../../cluster/config/spec-file.ts";
 import { RESERVED_FOLDERS } from "../../manifests/platform/app-names.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { mapValues } from "../../support/map-values.ts";
 import { addApp } from "./add-app.ts";
 import { changeApp, readImagePort } from "./change-app.ts";
 import { parseChartReference } from "./chart-reference.ts";

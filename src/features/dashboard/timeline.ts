@@ -1,4 +1,4 @@
-import { groupBy } from "../../support/group-by.ts";
+import { groupBy } from "es-toolkit";
 import { type Fact, subjectOf } from "./facts.ts";
 import { minuteOf, type Samples } from "./samples.ts";
 import { DAY_MS, MINUTE_MS } from "../../support/units.ts";
@@ -36,7 +36,7 @@ const MAX_NAMED = 5;
 /** Merges identical, simultaneous events of several objects. */
 function joinSimultaneous(events: readonly DashboardEvent[]): readonly DashboardEvent[] {
   const groups = groupBy(events, (event) => JSON.stringify({ ...event, object: "" }));
-  return [...groups.values()].flatMap((group) => {
+  return Object.values(groups).flatMap((group) => {
     const [first] = group;
     if (first === undefined) return [];
     const names = group.map(({ object }) => object);

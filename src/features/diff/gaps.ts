@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { selectMap } from "../../manifests/read/objects/fields.ts";
 import { listUnreadable } from "../../manifests/read/repository/build.ts";
 import type { SourceFiles } from "../../manifests/read/repository/source-files.ts";
-import { isTypo } from "../../manifests/read/schema/suggest.ts";
+import { isTypo } from "../../spec/nearest.ts";
 import { formatObject, identify, indexObjects } from "./owner.ts";
 import {
   findChangedOwners,

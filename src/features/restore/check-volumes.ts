@@ -1,3 +1,4 @@
+import { groupBy } from "es-toolkit";
 import { listConsistencyNotes } from "../../cluster/backup/files/consistency.ts";
 import type { BackupVolumes, HeldVolume } from "../../cluster/backup/files/contents.ts";
 import { findFullerCopy, listCopies } from "../../cluster/backup/files/copies.ts";
@@ -9,7 +10,6 @@ import type { BackupLocation } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { isFailure } from "../../support/errors/failure.ts";
-import { groupBy } from "../../support/group-by.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { formatBytes } from "../../support/format.ts";
 import { listClaimsOf } from "../../cluster/backup/volumes/claims/copies.ts";
@@ -173,7 +173,7 @@ function describeLacking(
     return isSelected ? "No earlier backup has the data, so only what is on the disks remains" : "";
   };
   return [
-    ...[...groupBy(lacking, describeSource)].flatMap(([source, own]) =>
+    ...Object.entries(groupBy(lacking, describeSource)).flatMap(([source, own]) =>
       source === "" ? [] : `This backup lacks ${own.map(({ claim }) => claim).join(", ")}. ${source}.`,
     ),
     ...missing.map((gap) => `This backup could not read ${describeMissing(gap).replace(/\.$/, "")}.`),

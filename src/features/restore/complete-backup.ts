@@ -1,3 +1,4 @@
+import { groupBy } from "es-toolkit";
 import { NO_CLAIM } from "../../cluster/backup/files/claims.ts";
 import type { BackupContents, BackupVolumes, HeldVolume } from "../../cluster/backup/files/contents.ts";
 import { parseHistory } from "../../cluster/backup/take/read-etcd.ts";
@@ -12,7 +13,6 @@ import type { CastleContext } from "../../cluster/context/context.ts";
 import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
-import { groupBy } from "../../support/group-by.ts";
 import { readLayout, type VolumeLayout } from "./empty-claims.ts";
 
 /** A backup whose list of volumes also has the copies that earlier backups supply. */
@@ -53,7 +53,7 @@ export async function completeBackup(
   });
   if (supplied.length === 0) return { ...contents, lacking };
   const own = manifest.volumes ?? NO_VOLUMES;
-  const added = [...groupBy(supplied, ({ copy }) => copy.snapshot).values()].flatMap((group) => {
+  const added = Object.values(groupBy(supplied, ({ copy }) => copy.snapshot)).flatMap((group) => {
     const first = group.find(({ claim, copy }) => claim === copy.claim) ?? group[0];
     const covers = group.flatMap((one) => (one === first ? [] : one.claim));
     return first === undefined ? [] : adaptCopy(first.copy, first, covers);

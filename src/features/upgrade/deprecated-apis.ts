@@ -1,3 +1,4 @@
+import { groupBy } from "es-toolkit";
 import { criticalFinding, type Finding } from "../../manifests/read/finding.ts";
 import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
@@ -10,7 +11,6 @@ import { controlPlanes } from "../../spec/control-planes.ts";
 import { minorOf } from "../../spec/versions.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { withDirectApi } from "../../cluster/infrastructure/direct-api.ts";
-import { groupBy } from "../../support/group-by.ts";
 
 /** A version of a kind that was requested, and that a newer Kubernetes no longer serves. */
 export type RemovedApi = ReturnType<typeof parseRequestedApis>[number];
@@ -41,7 +41,7 @@ export async function findRemovedApis(
   const kinds = groupBy(requested, ({ resource, apiVersion }) => `${resource} of ${apiVersion}`);
   return [
     ...answers.flatMap(({ unreachable }) => unreachable ?? []),
-    ...[...kinds].map(([object, same]) => removedApiFinding(object, same)),
+    ...Object.entries(kinds).map(([object, same]) => removedApiFinding(object, same)),
   ];
 }
 

@@ -1,4 +1,4 @@
-import { mapValues } from "../../support/map-values.ts";
+import { mapValues } from "es-toolkit";
 import type { Manifest } from "./manifest.ts";
 import { keepOnRemoval, relabel } from "./upstream.ts";
 import { isMapping } from "../../spec/config-tree.ts";
@@ -31,7 +31,7 @@ const NAMED = new Set(["patternProperties", "properties"]);
 function stripDescriptions(schema: unknown): unknown {
   if (!isMapping(schema)) return schema;
   const { description: _, ...rest } = schema;
-  return mapValues(rest, (inside, key) => {
+  return mapValues(rest, (inside, key: string) => {
     if (LISTED.has(key) && Array.isArray(inside)) return inside.map(stripDescriptions);
     if (NAMED.has(key) && isMapping(inside)) return mapValues(inside, stripDescriptions);
     return SINGLE.has(key) ? stripDescriptions(inside) : inside;

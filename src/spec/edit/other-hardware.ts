@@ -1,5 +1,5 @@
+import { groupBy } from "es-toolkit";
 import { type Document, isMap, isNode, parseDocument, visit } from "yaml";
-import { groupBy } from "../../support/group-by.ts";
 import { GIB } from "../../support/units.ts";
 import type { Castle, CastleNode } from "../castle.ts";
 import { resolveAliases } from "../document.ts";
@@ -90,7 +90,7 @@ export function editHardware(
   put(["hypervisor"], wanted.hypervisor);
   put(["storage", "datastore"]);
   for (const [path, value] of listNetworkEdits(castle, wanted)) put(path, value);
-  for (const [pool, all] of groupBy(castle.nodes, (node) => node.pool)) {
+  for (const [pool, all] of Object.entries(groupBy(castle.nodes, (node) => node.pool))) {
     const [path, own] = [locatePool(pool), all.filter((node) => nodes.includes(node))];
     detach(
       path,

@@ -1,5 +1,5 @@
+import { mapValues } from "es-toolkit";
 import { z } from "zod";
-import { mapValues } from "../../../support/map-values.ts";
 import { CLUSTER_WIDE, defineKind, type ObjectOf } from "./kind.ts";
 import {
   conditions,

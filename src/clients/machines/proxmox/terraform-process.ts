@@ -1,7 +1,7 @@
 import { execa } from "execa";
 import { createInterface } from "node:readline";
+import { mapValues } from "es-toolkit";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { mapValues } from "../../../support/map-values.ts";
 import { tryKill } from "../../../support/program.ts";
 import { Secret } from "../../../support/secret.ts";
 import { terraformMissingError } from "../terraform-program.ts";

@@ -1,5 +1,5 @@
+import { groupBy } from "es-toolkit";
 import { z } from "zod";
-import { groupBy } from "../../../support/group-by.ts";
 import type { HeldVolume } from "./contents.ts";
 
 /* What castle says about a snapshot that may not be the state of one moment. */
@@ -62,7 +62,8 @@ export function addRemark(line: string, remark: string | undefined): string {
 
 /** The sentences for the plan of a restore. Claims with the same remark share one. */
 export function listConsistencyNotes(held: readonly ConsistencyRecord[]): readonly string[] {
-  return [...groupBy(held, (one) => describeRestoredConsistency(one) ?? "")].flatMap(([remark, group]) =>
-    remark === "" ? [] : `The backup of ${group.map(({ claim }) => claim).join(", ")} is ${remark}.`,
+  return Object.entries(groupBy(held, (one) => describeRestoredConsistency(one) ?? "")).flatMap(
+    ([remark, group]) =>
+      remark === "" ? [] : `The backup of ${group.map(({ claim }) => claim).join(", ")} is ${remark}.`,
   );
 }

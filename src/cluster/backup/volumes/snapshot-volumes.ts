@@ -1,9 +1,9 @@
+import { groupBy } from "es-toolkit";
 import pMap from "p-map";
 import { Pods, UNFINISHED } from "../../../clients/kubernetes/model/pod.ts";
 import { list } from "../../../clients/kubernetes/model/read.ts";
 import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
-import { groupBy } from "../../../support/group-by.ts";
 import { describeInconsistentDatabase } from "../files/consistency.ts";
 import type { HeldVolume } from "../files/contents.ts";
 import { groupClaims } from "./claim-groups.ts";
@@ -85,11 +85,9 @@ export async function snapshotVolumes(
     if (errors.length === 0)
       await runTask(run, plan, task, result).catch((error: unknown) => void errors.push(error));
   };
-  const lanes = groupBy(tasks, ({ node }) => node);
-  await Promise.all(
-    [...lanes].map(async ([node, own]) => node === undefined || pMap(own, attempt, { concurrency: 1 })),
-  );
-  await pMap(lanes.get(undefined) ?? [], attempt, { concurrency: PARALLEL_COPIES });
+  const { "": anywhere = [], ...byNode } = groupBy(tasks, ({ node = "" }) => node);
+  await Promise.all(Object.values(byNode).map((own) => pMap(own, attempt, { concurrency: 1 })));
+  await pMap(anywhere, attempt, { concurrency: PARALLEL_COPIES });
   if (errors.length > 0) throw errors[0];
   // If the API is gone by now, the snapshots are still worth storing.
   const after = names.length > 1 ? await listPods().catch(ignoreFailure) : before;

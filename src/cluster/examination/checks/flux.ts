@@ -1,4 +1,4 @@
-import { groupBy } from "../../../support/group-by.ts";
+import { groupBy } from "es-toolkit";
 import { listExpectedComponents } from "../../../manifests/platform/components.ts";
 import { FLUX_NAMESPACE } from "../../../manifests/platform/flux-controller.ts";
 import type { Check } from "../check.ts";
@@ -42,10 +42,12 @@ export const flux: Check = {
 
 /** All sources track one repository, so a fetch error is reported once. */
 function oncePerMessage(findings: readonly Finding[]): readonly Finding[] {
-  return [...groupBy(findings, ({ message }) => message)].flatMap(([message, [first, ...more]]) => {
-    if (first === undefined) return [];
-    return [more.length === 0 ? first : { ...first, message: `${message} (and ${more.length} more)` }];
-  });
+  return Object.entries(groupBy(findings, ({ message }) => message)).flatMap(
+    ([message, [first, ...more]]) => {
+      if (first === undefined) return [];
+      return [more.length === 0 ? first : { ...first, message: `${message} (and ${more.length} more)` }];
+    },
+  );
 }
 
 interface GitState {

@@ -3,7 +3,7 @@ import { listStrings, selectString } from "../../../manifests/read/objects/field
 import { isSuspended } from "../../../manifests/read/objects/flux-objects.ts";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
 import { isVariable } from "../../../manifests/read/objects/variables.ts";
-import { isTypo } from "../../../manifests/read/schema/suggest.ts";
+import { isTypo } from "../../../spec/nearest.ts";
 import { unseenObjects } from "../unseen.ts";
 import { type Inventory, locate, readNamespace } from "./inventory.ts";
 

@@ -4,7 +4,7 @@ import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
 import { findIngressAnnotations } from "../references/annotations.ts";
 import { checkFiles, readNamespace } from "../references/inventory.ts";
 import { checkReference } from "../references/resolve.ts";
-import { isTypo } from "../../../manifests/read/schema/suggest.ts";
+import { isTypo } from "../../../spec/nearest.ts";
 
 const GROUP = "cert-manager.io";
 const KINDS = ["ClusterIssuer", "Issuer"];

@@ -6,7 +6,7 @@ import { editCommand } from "../../../manifests/read/remedy.ts";
 import { type Mismatch, addReason, checkType, isTypeError } from "../../../manifests/read/schema/check.ts";
 import { type Definition, indexDefinitions, isCrd } from "../../../manifests/read/schema/definitions.ts";
 import { checkObjectRules } from "../../../manifests/read/schema/rules.ts";
-import { isTypo } from "../../../manifests/read/schema/suggest.ts";
+import { isTypo } from "../../../spec/nearest.ts";
 import { listLeaves, asText } from "../../../spec/config-tree.ts";
 
 type Problem = Required<Pick<FindingBody, "severity" | "message" | "evidence" | "fix">>;

@@ -1,3 +1,4 @@
+import { groupBy } from "es-toolkit";
 import { findCondition, formatId, isReady, isTerminating } from "../../../clients/kubernetes/model/meta.ts";
 import {
   CephClusters,
@@ -9,7 +10,6 @@ import { type Api, list, listIfServed } from "../../../clients/kubernetes/model/
 import { countPods } from "../../../clients/kubernetes/model/rollout.ts";
 import { WORKLOAD_KINDS } from "../../../clients/kubernetes/model/workload.ts";
 import type { UpgradeCheck } from "../../../spec/castle.ts";
-import { groupBy } from "../../../support/group-by.ts";
 import { listReplicas } from "../../volumes/longhorn-replicas.ts";
 import { describeCephHealth, storesCephData } from "./ceph.ts";
 import { findFailingUserChecks } from "./user-checks.ts";
@@ -51,7 +51,7 @@ async function readWorkloads(api: Api, { pods, signal }: ReadinessQuery): Promis
     ...WORKLOAD_KINDS.map((kind) => list(api, kind, { signal })),
   ]);
   const running = pods.filter((one) => !isTerminating(one));
-  const byOwner = groupBy(running, (pod) => {
+  const byOwner = groupBy(running, (pod): string => {
     const owner = findOwner(pod);
     return `${owner?.kind} ${pod.metadata.namespace}/${owner?.name}`;
   });
@@ -65,7 +65,7 @@ async function readWorkloads(api: Api, { pods, signal }: ReadinessQuery): Promis
     })),
   ].map(({ object, wanted, ready: reported, unit }) => {
     const id = `${object.kind} ${formatId(object)}`;
-    const own = byOwner.get(id) ?? [];
+    const own = byOwner[id] ?? [];
     // The status is outdated if its controller ran on the node too.
     const ready = Math.min(reported, own.filter(isReady).length);
     const unschedulable = own.filter((pod) => findCondition(pod, "PodScheduled", "False")).length;

@@ -1,3 +1,4 @@
+import { groupBy } from "es-toolkit";
 import pMap from "p-map";
 import { z } from "zod";
 import { KubernetesApi } from "../../../clients/kubernetes/api.ts";
@@ -10,7 +11,6 @@ import type { Bootstrap, BootstrapChart, BootstrapManifest } from "../../../spec
 import { find, listMetadata } from "../../../clients/kubernetes/model/read.ts";
 import { objectName } from "../../../clients/kubernetes/object.ts";
 import type { Metadata } from "../../../clients/kubernetes/model/meta.ts";
-import { groupBy } from "../../../support/group-by.ts";
 import { parseJson } from "../../../support/json.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
@@ -78,11 +78,11 @@ export async function planBootstrapList({ castle, signal }: PlanRun, api: Kubern
   const objects = entries.flatMap(({ manifests }) => manifests);
   // A later entry may override an object of an earlier one.
   const versions = groupBy(objects, nameObject);
-  const open = [...versions].flatMap(([name, all]) => (isOpen(name, all) ? all.slice(-1) : []));
+  const open = Object.entries(versions).flatMap(([name, all]) => (isOpen(name, all) ? all.slice(-1) : []));
   const found = await readObjects(api, open, signal);
   for (const [index, name] of open.map(nameObject).entries()) {
     const isTaken = findManager([found[index]], { helm: true }) !== undefined;
-    decide(name, versions.get(name), found[index] !== undefined, isTaken);
+    decide(name, versions[name], found[index] !== undefined, isTaken);
   }
   const due = await pMap(
     entries,

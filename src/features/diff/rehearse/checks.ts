@@ -1,4 +1,4 @@
-import { groupBy } from "../../../support/group-by.ts";
+import { groupBy } from "es-toolkit";
 import { formatObject } from "../owner.ts";
 import { findLastExit, findWaitCause, listWaiting } from "../../../clients/kubernetes/container-state.ts";
 import type { ObjectOf } from "../../../clients/kubernetes/model/kind.ts";
@@ -71,7 +71,7 @@ export function checkWorkloads(
   const groups = groupBy(running, nameOwner);
   for (const workload of workloads) {
     const name = nameObject(workload);
-    checks.set(name, checkFailingPods(groups.get(name) ?? [], context) ?? checkRollout(workload));
+    checks.set(name, checkFailingPods(groups[name] ?? [], context) ?? checkRollout(workload));
   }
   for (const job of jobs.filter(({ metadata }) => !context.leftovers.has(metadata.uid)))
     checks.set(
@@ -83,7 +83,7 @@ export function checkWorkloads(
       ),
     );
   // The pods of operators, and those without an owner.
-  for (const [name, own] of groups) {
+  for (const [name, own] of Object.entries(groups)) {
     if (/^(?:Job|Node) /.test(name) || own.some(findWorkload)) continue;
     checks.set(name, checkFailingPods(own, context) ?? { state: "ok", message: "its pods are ready" });
   }

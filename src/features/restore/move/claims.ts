@@ -1,3 +1,4 @@
+import { groupBy } from "es-toolkit";
 import type { HeldVolume } from "../../../cluster/backup/files/contents.ts";
 import { listUserDisks } from "../../../cluster/backup/restore/claim-folders.ts";
 import type { LocatedVolume } from "../../../cluster/volumes/locations.ts";
@@ -5,7 +6,6 @@ import { STORAGE_CLASS } from "../../../manifests/platform/storage/layout.ts";
 import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import { sumDisks } from "../../../spec/edit/other-hardware.ts";
 import { listStorageNodes, listWorkloadNodes } from "../../../spec/workload-nodes.ts";
-import { groupBy } from "../../../support/group-by.ts";
 import { GIB } from "../../../support/units.ts";
 import type { VolumeLayout } from "../empty-claims.ts";
 
@@ -88,9 +88,9 @@ export function placeClaims(
   const placed = found.filter(({ moves, node }) => !moves || node !== undefined);
   const groups = groupBy(
     found.filter((one) => !placed.includes(one)),
-    ({ former }) => former,
+    ({ former = "" }) => former,
   );
-  for (const group of [...groups.values()].toSorted((one, other) => measure(other) - measure(one))) {
+  for (const group of Object.values(groups).toSorted((one, other) => measure(other) - measure(one))) {
     const needsDisk = group.some(({ isOwn }) => isOwn);
     const computeRoom = (node: CastleNode) =>
       getCapacity(node, needsDisk) -

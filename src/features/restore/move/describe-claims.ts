@@ -1,9 +1,9 @@
+import { groupBy } from "es-toolkit";
 import type { Castle } from "../../../spec/castle.ts";
 import { isContainer } from "../../../spec/driver.ts";
 import { listWorkloadNodes } from "../../../spec/workload-nodes.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { formatBytes } from "../../../support/format.ts";
-import { groupBy } from "../../../support/group-by.ts";
 import type { SnapshotPod } from "../../../cluster/backup/files/saved-pods.ts";
 import type { VolumeLayout } from "../empty-claims.ts";
 import { DEGRADED_SETTING, type LonghornObjects } from "../storage/longhorn-objects.ts";
@@ -49,7 +49,9 @@ export function describePlaces(
       : [],
   );
   return [
-    ...[...groupBy(places, describe)].map(([place, own]) => `${place}: ${own.map(format).join(", ")}.`),
+    ...Object.entries(groupBy(places, describe)).map(
+      ([place, own]) => `${place}: ${own.map(format).join(", ")}.`,
+    ),
     ...(mapped.length === 0
       ? []
       : [
@@ -96,12 +98,13 @@ export function checkFit(
       );
     }
   };
-  for (const node of castle.nodes)
-    for (const [isOwn, own] of groupBy(
+  for (const node of castle.nodes) {
+    const disks = groupBy(
       places.filter((one) => one.node === node.name),
-      (one) => one.isOwn,
-    ))
-      compare(`the ${isOwn ? "data disk" : "disks"} of ${node.name}`, [node], own);
+      ({ isOwn }) => (isOwn ? "data disk" : "disks"),
+    );
+    for (const [disk, own] of Object.entries(disks)) compare(`the ${disk} of ${node.name}`, [node], own);
+  }
   const find = ({ volume }: ClaimPlace) => longhorn?.volumes.find(({ claim }) => claim === volume.claim);
   const replicated = places.filter((one) => !one.isLocal && one.mapped === undefined && find(one));
   const reserved = replicated.reduce((sum, one) => sum + (find(one)?.size ?? 0), 0);

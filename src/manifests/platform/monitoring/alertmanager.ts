@@ -1,8 +1,8 @@
+import { mapValues } from "es-toolkit";
 import { stringify } from "yaml";
 import { z } from "zod";
 import type { Castle } from "../../../spec/castle.ts";
 import { readYamlDocuments } from "../../../spec/yaml-documents.ts";
-import { mapValues } from "../../../support/map-values.ts";
 import { labels } from "../labels.ts";
 import type { Manifest } from "../manifest.ts";
 import { COMPONENT, metadataOf, namespace, port } from "./names.ts";

@@ -1,7 +1,7 @@
-import { mapValues } from "../../../support/map-values.ts";
 import type { ChartFiles } from "./inputs.ts";
 import { isMapping, listLeaves } from "../../../spec/config-tree.ts";
 import { posix } from "node:path";
+import { mapValues } from "es-toolkit";
 import { parseJson } from "../../../support/json.ts";
 import { type Fields, fieldsAt } from "../repository/objects.ts";
 import { setValue } from "./values.ts";

@@ -1,6 +1,6 @@
+import { groupBy } from "es-toolkit";
 import { type Event, Events } from "../../../clients/kubernetes/model/core.ts";
 import { objectShape } from "../../../clients/kubernetes/model/meta.ts";
-import { groupBy } from "../../../support/group-by.ts";
 import { selectObjects } from "./live-objects.ts";
 import { type Manifest, objectName } from "./manifest.ts";
 
@@ -13,7 +13,7 @@ export function indexWarnings(manifests: readonly Manifest[]): (object: Manifest
     objectName({ ...involvedObject, namespace: involvedObject.namespace || "default" }),
   );
   return (object) =>
-    (byObject.get(objectName(object)) ?? []).filter(
+    (byObject[objectName(object)] ?? []).filter(
       ({ involvedObject: { uid } }) =>
         uid === undefined || uid === objectShape.safeParse(object.body).data?.metadata.uid,
     );

@@ -1,6 +1,6 @@
+import { mapValues } from "es-toolkit";
 import { immutableJSONPatch } from "immutable-json-patch";
 import { z } from "zod";
-import { mapValues } from "../../../support/map-values.ts";
 import { tryCall } from "../../../support/try-call.ts";
 import {
   type BuiltObject,

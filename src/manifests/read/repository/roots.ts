@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import { groupBy } from "../../../support/group-by.ts";
+import { groupBy } from "es-toolkit";
 import { isArgoApp } from "./argo.ts";
 import { type BuiltObject, nameOf } from "./objects.ts";
 import { isBelow } from "./source-files.ts";
@@ -45,8 +45,8 @@ export function findRoots(
       return isArgoApp(object) && reach.size > 1 ? [{ object, isLeftOver: true }] : [];
     });
   // The roots of one folder share a cluster. If two have the same name, each file is a cluster.
-  return [...groupBy(roots, ({ object }) => dirname(object.file)).values()].flatMap((group) => {
+  return Object.values(groupBy(roots, ({ object }) => dirname(object.file))).flatMap((group) => {
     const names = new Set(group.map(({ object }) => `${asText(object.body["kind"])} ${nameOf(object)}`));
-    return names.size === group.length ? [group] : [...groupBy(group, ({ object }) => object.file).values()];
+    return names.size === group.length ? [group] : Object.values(groupBy(group, ({ object }) => object.file));
   });
 }

@@ -1,7 +1,7 @@
 import { type Context, Script, createContext } from "node:vm";
 import type { Violation } from "./rule.ts";
 import type { Constraints } from "./schema.ts";
-import { isTypo } from "./suggest.ts";
+import { isTypo } from "../../../spec/nearest.ts";
 
 /** Checks a value of the right type. A violation is uncertain if other releases of a CRD tend to differ in it. */
 export function checkConstraints(

@@ -1,5 +1,6 @@
 import { joinPath } from "./fields.ts";
 import type { Schema } from "./schema.ts";
+import { isTypo } from "../../../spec/nearest.ts";
 
 /** An object within a manifest. */
 export interface Scope {
@@ -43,20 +44,4 @@ function listChildren(schema: Schema, { path, type }: Scope): readonly Scope[] {
       type: inner.replace(/^\[/, ""),
     };
   });
-}
-
-/** Equal except for case, one letter, or two swapped letters. */
-export function isTypo(one: string, other: string): boolean {
-  const [left, right] = [one.toLowerCase(), other.toLowerCase()];
-  if (left === right) return true;
-  if (Math.abs(left.length - right.length) > 1 || left.length < 4) return false;
-  let start = 0;
-  while (start < left.length && left[start] === right[start]) start += 1;
-  const [restLeft, restRight] = [left.slice(start), right.slice(start)];
-  return (
-    restLeft.slice(1) === restRight ||
-    restLeft === restRight.slice(1) ||
-    restLeft.slice(1) === restRight.slice(1) ||
-    (restLeft[0] === restRight[1] && restLeft[1] === restRight[0] && restLeft.slice(2) === restRight.slice(2))
-  );
 }

@@ -1,5 +1,5 @@
+import { groupBy } from "es-toolkit";
 import { CastleError } from "../../../../support/errors/castle-error.ts";
-import { groupBy } from "../../../../support/group-by.ts";
 import { openInMover } from "../../../volumes/mover.ts";
 import { HOST, type TemporaryPods } from "../claims/temporary-pods.ts";
 import { Dialog } from "./watcher.ts";
@@ -71,7 +71,7 @@ export async function whilePaused<T>(
   const ending = new AbortController();
   try {
     let found = 0;
-    for (const [node, own] of groupBy(writers, ({ node }) => node)) {
+    for (const [node, own] of Object.entries(groupBy(writers, ({ node }) => node))) {
       const via = { pod: await pods.provideWatcher(node) };
       const args = [String(limitMs / 1000), ...own.map(({ uid }) => uid)];
       const freezer = new Dialog(await openInMover(api, { node, via, script: SCRIPT, args, signal }));

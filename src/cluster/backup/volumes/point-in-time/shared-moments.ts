@@ -1,5 +1,5 @@
+import { groupBy } from "es-toolkit";
 import type { Pod } from "../../../../clients/kubernetes/model/pod.ts";
-import { groupBy } from "../../../../support/group-by.ts";
 import type { HeldVolume } from "../../files/contents.ts";
 import { parseHeldClaim } from "../../restore/place-volumes.ts";
 import { describeWriter } from "./writers.ts";
@@ -55,5 +55,5 @@ function listLinks({ before, after }: ListedPods, names: readonly string[]): rea
   if (after !== undefined) return known;
   const namespaces = groupBy(names, (claim) => parseHeldClaim({ claim }).namespace);
   const cause = "castle could not list the pods afterward, and one may also write to";
-  return [...known, ...[...namespaces.values()].map((claims) => ({ claims, cause }))];
+  return [...known, ...Object.values(namespaces).map((claims) => ({ claims, cause }))];
 }
