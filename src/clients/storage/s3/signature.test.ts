@@ -40,7 +40,7 @@ describe("Signature Version 4", () => {
     ],
   ])("%s", (_, request, signature) => {
     const { authorization } = signHeaders(request, credentials, now);
-    expect(authorization).toContain(`,Signature=${signature}`);
+    expect(authorization).toContain(`, Signature=${signature}`);
   });
 
   it("signs a session token, and does not expose the secret key", () => {

@@ -1,4 +1,4 @@
-import { createHmac } from "node:crypto";
+import aws4 from "aws4";
 import type { Secret } from "../../../support/secret.ts";
 import { sha256 } from "../../../support/sha256.ts";
 
@@ -18,53 +18,30 @@ export interface S3Request {
   readonly body?: Uint8Array | undefined;
 }
 
-/**
- * The headers that authenticate a request to an S3 server, by AWS' Signature Version 4. Source: Amazon S3 API
- * Reference, "Authenticating Requests: Using the Authorization Header", whose examples are the tests.
- */
+/** The headers that authenticate a request to an S3 server, by AWS' Signature Version 4. */
 export function signHeaders(
   { method, url, headers = {}, body = new Uint8Array() }: S3Request,
   { accessKey, secretKey, sessionToken, region }: S3Credentials,
   now: Date,
 ): Readonly<Record<string, string>> {
-  const time = now.toISOString().replaceAll(/[-:]|\.\d{3}/g, "");
-  const scope = `${time.slice(0, 8)}/${region}/s3/aws4_request`;
-  const hash = sha256(body);
-  const signed: Readonly<Record<string, string>> = {
+  const signed = {
     ...headers,
     host: url.host,
-    "x-amz-content-sha256": hash,
-    "x-amz-date": time,
+    // aws4 would hash the body in one call, which fails for 2 GiB and more.
+    "x-amz-content-sha256": sha256(body),
+    "x-amz-date": now.toISOString().replaceAll(/[-:]|\.\d{3}/g, ""),
     ...(sessionToken === undefined ? {} : { "x-amz-security-token": sessionToken.reveal() }),
   };
-  const names = Object.keys(signed).toSorted();
-  const canonical = [
+  const request = {
+    service: "s3",
+    region,
     method,
-    url.pathname,
-    canonicalQuery(url),
-    ...names.map((name) => `${name}:${signed[name]?.trim()}`),
-    "",
-    names.join(";"),
-    hash,
-  ].join("\n");
-  const text = ["AWS4-HMAC-SHA256", time, scope, sha256(canonical)].join("\n");
-  const key = scope
-    .split("/")
-    .reduce<string | Buffer>((inner, word) => hmac(inner, word), `AWS4${secretKey.reveal()}`);
-  const signature = hmac(key, text).toString("hex");
-  const credential = `Credential=${accessKey}/${scope}`;
-  return {
-    ...signed,
-    authorization: `AWS4-HMAC-SHA256 ${credential},SignedHeaders=${names.join(";")},Signature=${signature}`,
+    path: url.pathname + url.search,
+    headers: signed,
+    extraHeadersToInclude: { range: true },
   };
-}
-
-/** Sorts by name, and encodes spaces as %20 instead of the + that URLSearchParams uses. */
-function canonicalQuery(url: URL): string {
-  return [...url.searchParams]
-    .map(([name, value]) => `${encodeStrict(name)}=${encodeStrict(value)}`)
-    .toSorted()
-    .join("&");
+  const result = aws4.sign(request, { accessKeyId: accessKey, secretAccessKey: secretKey.reveal() });
+  return { ...signed, authorization: String(result.headers?.["Authorization"]) };
 }
 
 /** All but letters, digits and -._~ */
@@ -73,8 +50,4 @@ export function encodeStrict(text: string): string {
     /[!'()*]/g,
     (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`,
   );
-}
-
-function hmac(key: string | Buffer, text: string): Buffer {
-  return createHmac("sha256", key).update(text).digest();
 }
