@@ -1,4 +1,4 @@
-import { promises as dns } from "node:dns";
+import dns from "node:dns";
 import { setTimeout as delay } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
 import { serveOnLoopback } from "../../test/fixtures/loopback-server.ts";
@@ -9,8 +9,13 @@ const LOOPBACK = [{ address: "127.0.0.1", family: 4 }];
 afterEach(() => vi.restoreAllMocks());
 
 function answerLookups(answer: () => Promise<typeof LOOPBACK>) {
-  const resolver: { lookup: (host: string, options: { all: true }) => Promise<unknown> } = dns;
-  return vi.spyOn(resolver, "lookup").mockImplementation(answer);
+  type Respond = (error: unknown, found?: typeof LOOPBACK) => void;
+  const resolver: { lookup(host: string, options: { all: true }, respond: Respond): void } = dns;
+  const lookup = vi.fn((_host: string) => answer());
+  vi.spyOn(resolver, "lookup").mockImplementation((host, _, respond) => {
+    lookup(host).then((found) => respond(null, found), respond);
+  });
+  return lookup;
 }
 
 async function serve(host: string): Promise<string> {
@@ -18,13 +23,12 @@ async function serve(host: string): Promise<string> {
   return url.replace("127.0.0.1", host);
 }
 
-test("requests share one lookup, which may take longer than a connection", async () => {
+test("a request succeeds although the resolver first waits for a name server that is down", async () => {
   const url = await serve("slow.test");
-  const lookup = answerLookups(() => delay(1_500, LOOPBACK));
-  const texts = await Promise.all([1, 2, 3].map(() => downloadText(url, { env: {}, connectTimeout: 200 })));
+  answerLookups(() => delay(6_500, LOOPBACK));
+  const texts = await Promise.all([1, 2, 3].map(() => downloadText(url, { env: {} })));
   expect(texts).toEqual(["here", "here", "here"]);
-  expect(lookup).toHaveBeenCalledOnce();
-});
+}, 20_000);
 
 test("a failed lookup is reported, and repeated by the next request", async () => {
   const url = await serve("flaky.test");
@@ -43,7 +47,7 @@ test("an interruption ends the wait for a name server", async () => {
   ).rejects.toMatchObject({
     code: "command/interrupted",
   });
-});
+}, 5_000);
 
 test("behind a proxy, only the proxy's name is looked up", async () => {
   const env = { HTTP_PROXY: await serve("proxy.test") };

@@ -1,5 +1,5 @@
 import type { Dispatcher } from "undici";
-import { cachedLookup, waitForLookup } from "./http-lookup.ts";
+import { interruptible } from "./interruptible.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -10,18 +10,19 @@ export interface HttpRequest
   readonly env: Environment;
   /** Replaces the default way to connect, proxies included. */
   readonly dispatcher?: Dispatcher | undefined;
-  /** Milliseconds for TCP and TLS; 5 s by default. */
+  /** Milliseconds for DNS, TCP and TLS; 10 s by default. */
   readonly connectTimeout?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-const CONNECT_TIMEOUT_MS = 5_000;
+/** Includes the lookup, in which the resolver waits 5 s for each name server that is down. */
+const CONNECT_TIMEOUT_MS = 10_000;
 /** For requests whose failure costs more than the wait. */
-export const LONG_CONNECT_TIMEOUT_MS = 15_000;
+export const LONG_CONNECT_TIMEOUT_MS = 30_000;
 /** The time without data after which a connected server counts as dead. */
 const IDLE_TIMEOUT_MS = 30_000;
 /** By default Node gives up on an address after 250 ms, which is less than a round trip on some links. */
-const CONNECT = { autoSelectFamilyAttemptTimeout: 1_000, lookup: cachedLookup };
+const CONNECT = { autoSelectFamilyAttemptTimeout: 1_000 };
 const LOOPBACK = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/;
 
 const dispatchers = new Map<string, Dispatcher>();
@@ -38,14 +39,19 @@ export async function sendRequest(
 ): Promise<Dispatcher.ResponseData> {
   const { request } = await loadHttpClient();
   const proxies = LOOPBACK.test(url.hostname) ? {} : env;
-  if (dispatcher === undefined) await lookUpFirstHop(url, proxies, signal);
-  return request(url, {
+  const response = request(url, {
     headers: { "user-agent": "castle", ...headers },
     headersTimeout: IDLE_TIMEOUT_MS,
     bodyTimeout: IDLE_TIMEOUT_MS,
     ...options,
     dispatcher: dispatcher ?? (await selectDispatcher(proxies, connectTimeout)),
     signal: signal ?? null,
+  });
+  if (signal === undefined) return response;
+  // undici notices the signal only once it has connected. The copy keeps a second listener off a shared signal.
+  return interruptible(AbortSignal.any([signal]), response).catch((error: unknown) => {
+    signal.throwIfAborted();
+    throw error;
   });
 }
 
@@ -59,15 +65,6 @@ export function describeNetworkError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const code = "code" in error && typeof error.code === "string" ? error.code : undefined;
   return code === undefined || code.startsWith("UND_ERR") ? error.message : code;
-}
-
-/** Behind a proxy, this machine may be unable to resolve public names. */
-async function lookUpFirstHop(url: URL, env: Environment, signal: AbortSignal | undefined): Promise<void> {
-  const proxy =
-    (url.protocol === "https:" && readProxyUrl(env, "https_proxy")) || readProxyUrl(env, "http_proxy");
-  if (proxy === "") await waitForLookup(url, signal);
-  // NO_PROXY may exempt the request; otherwise the connection reports the failure.
-  else await waitForLookup(new URL(proxy), signal).catch(() => signal?.throwIfAborted());
 }
 
 async function selectDispatcher(env: Environment, timeout: number): Promise<Dispatcher> {
