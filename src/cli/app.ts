@@ -6,8 +6,8 @@ import { describeVersion } from "../support/castle-version.ts";
 import { kubeconfigCommand, talosconfigCommand } from "./commands/access.ts";
 import { alertsRoutes } from "./commands/alerts.ts";
 import { adoptCommand, leaveCommand } from "./commands/adopt.ts";
-import { appListCommand, appRoutes } from "./commands/apps.ts";
-import { backupListCommand, backupRoutes } from "./commands/backup.ts";
+import { appRoutes } from "./commands/apps.ts";
+import { backupRoutes } from "./commands/backup.ts";
 import { certsCommand } from "./commands/certs.ts";
 import { completionCommand } from "./commands/completion.ts";
 import { dashboardCommand } from "./commands/dashboard.ts";
@@ -114,13 +114,9 @@ export const COMMAND_GROUPS: CommandGroups = {
   },
 };
 
-/** Earlier releases' names of commands. They keep working, but help and completion omit them. */
-const FORMER_COMMANDS = { apps: appListCommand, backups: backupListCommand };
-
 const root = buildGroupedRoutes(
   "castle creates and manages Talos Kubernetes clusters on Proxmox or locally.",
   COMMAND_GROUPS,
-  FORMER_COMMANDS,
 );
 
 /** stricli would print its own text for an error, so it is thrown for `runWords`. */

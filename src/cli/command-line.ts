@@ -81,10 +81,10 @@ export type CommandFlag = ReturnType<typeof listFlags>[number];
 /** The flags of a command as users type them. */
 export function listFlags(command: Command<CommandLine>) {
   const { flags = {}, aliases = {} } = command.parameters as {
-    readonly flags?: Readonly<Record<string, { readonly kind: string; readonly hidden?: boolean }>>;
+    readonly flags?: Readonly<Record<string, { readonly kind: string }>>;
     readonly aliases?: Readonly<Record<string, string>>;
   };
-  return Object.entries(flags).map(([name, { kind, hidden = false }]) => {
+  return Object.entries(flags).map(([name, { kind }]) => {
     const words = name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
     return {
       /** --install-tools */
@@ -92,8 +92,6 @@ export function listFlags(command: Command<CommandLine>) {
       alias: Object.entries(aliases).find(([, long]) => long === name)?.[0],
       variable: `CASTLE_${words.replaceAll("-", "_").toUpperCase()}`,
       boolean: kind === "boolean",
-      /** Help does not show it. */
-      hidden,
     };
   });
 }

@@ -1,5 +1,5 @@
 import { type Application, proposeCompletions } from "@stricli/core";
-import { findCommand, findFileFlag, listCommands, listFlags } from "./command-line.ts";
+import { findCommand, findFileFlag, listCommands } from "./command-line.ts";
 import type { CommandLine } from "./context.ts";
 
 /** The scripts call `castle __complete WORD…`, so they stay valid when castle is updated. */
@@ -48,8 +48,6 @@ export async function completeWords(
 ): Promise<string> {
   const wantsFlag = words.at(-1)?.startsWith("-") === true;
   const found = findCommand(app.root, words.slice(0, -1));
-  // stricli proposes hidden flags too.
-  const omitted = new Set(found && listFlags(found).flatMap(({ flag, hidden }) => (hidden ? flag : [])));
   // In a group with a default command, stricli proposes only that command's arguments.
   const typed = ["castle", ...words.slice(0, -1)].join(" ");
   const commands = listCommands(app.root).flatMap(({ name, command: { brief } }) =>
@@ -67,7 +65,6 @@ export async function completeWords(
   };
   return [...commands, ...(await proposeCompletions(app, words, { ...context, listNames }))]
     .filter(({ kind, completion }) => kind !== "argument:flag" || (wantsFlag && completion !== "--"))
-    .filter(({ completion }) => !omitted.has(completion))
     .map(({ completion, brief }) => `${completion}\t${brief}\n`)
     .join("");
 }

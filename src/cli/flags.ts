@@ -5,16 +5,6 @@ export function switchFlag(brief: string) {
   return { kind: "boolean", brief, default: false, withNegated: false } as const;
 }
 
-/** An earlier release's name of a flag. It keeps working, but help and completion omit it. */
-export function formerFlag<const Flag extends object>(flag: Flag, current: string) {
-  return { ...flag, brief: `Same as ${current}`, hidden: true } as const;
-}
-
-/** See `formerFlag`. */
-export function formerSwitch(current: string) {
-  return formerFlag(switchFlag(""), current);
-}
-
 /** An optional flag with a value. */
 export function parsedFlag<Value>(placeholder: string, brief: string, parse: (text: string) => Value) {
   return { kind: "parsed", parse, brief, placeholder, optional: true } as const;
@@ -56,8 +46,6 @@ export function nameArgument(placeholder: "NODE" | "HOST" | "SITE", brief: strin
 export function optionalArgument(placeholder: string, brief: string) {
   return { ...argument(placeholder, brief), optional: true } as const;
 }
-
-export const optionalText = { kind: "parsed", parse: String, optional: true } as const;
 
 /** Flags with the same meaning in every command. */
 export const fileFlag = {

@@ -9,17 +9,9 @@ const COLUMNS = 80;
 export type CommandGroups = Readonly<Record<string, Readonly<Record<string, Target>>>>;
 
 /** Builds the root command. stricli can neither group commands nor wrap lines, so this replaces its formatters. */
-export function buildGroupedRoutes(
-  brief: string,
-  groups: CommandGroups,
-  hidden: Readonly<Record<string, Target>>,
-): RouteMap<CommandLine> {
+export function buildGroupedRoutes(brief: string, groups: CommandGroups): RouteMap<CommandLine> {
   const routes = Object.fromEntries(Object.values(groups).flatMap((group) => Object.entries(group)));
-  const hideRoute = Object.fromEntries(Object.keys(hidden).map((name) => [name, true]));
-  const root = buildRouteMap<string, CommandLine>({
-    docs: { brief, hideRoute },
-    routes: { ...routes, ...hidden },
-  });
+  const root = buildRouteMap<string, CommandLine>({ docs: { brief }, routes });
   for (const { target } of visibleEntries(root, "castle")) {
     const own = findOwnCommand(target);
     const format = target === root ? () => formatOverview(brief, groups) : chooseFormat(target);

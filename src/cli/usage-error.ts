@@ -38,9 +38,7 @@ export function toUsageError(root: Target, words: readonly string[], error: unkn
     new CastleError("command/usage", { message: quoteMessage(message), hint });
   const word = findUnknownWord(error, rest);
   if (word === undefined) return fail(describeWrongValue(name, error));
-  const flags = command
-    ? listFlags(command).flatMap(({ flag, hidden }) => (hidden ? [] : flag.slice(2)))
-    : [];
+  const flags = command ? listFlags(command).map(({ flag }) => flag.slice(2)) : [];
   const meant = nearest(word.replace(/^-+/, ""), [...flags, "help", ...(command ? [] : ["version"])]);
   const hint = meant && `did you mean --${meant}?`;
   // The word may be a secret.

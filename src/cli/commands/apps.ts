@@ -11,7 +11,7 @@ import {
   timeoutFlag,
 } from "../flags.ts";
 
-export const appListCommand = defineCommand({
+const listCommand = defineCommand({
   brief: "List applications with their version, state and address",
   fullDescription:
     "Lists the Kustomizations and HelmReleases of all namespaces: your applications, then the platform. Exit code 3 if one has failed or its workloads are not ready.",
@@ -80,5 +80,5 @@ const removeCommand = defineCommand({
 
 export const appRoutes = defineRoutes({
   docs: { brief: "Deploy, list or remove applications (images or Helm charts)" },
-  routes: { add: addCommand, list: appListCommand, remove: removeCommand },
+  routes: { add: addCommand, list: listCommand, remove: removeCommand },
 });

@@ -34,10 +34,7 @@ import { createClusterCommand } from "../cluster-command.ts";
 
 interface BackupFlags extends BackupOptions, VerifyOptions, FileFlags, OutputFlags {}
 
-interface CreateFlags extends Omit<BackupFlags, "planDrill"> {
-  readonly prove: boolean;
-  readonly verify?: string;
-}
+type CreateFlags = Omit<BackupFlags, "planDrill" | "noLab">;
 
 interface VerifyFlags extends Omit<BackupFlags, "planDrill"> {
   readonly new: boolean;
@@ -47,15 +44,8 @@ interface VerifyFlags extends Omit<BackupFlags, "planDrill"> {
 
 /** @throws CastleError lifecycle/not-raised, lab/not-running, talos/…, backup/… */
 export const backupCastle = createClusterCommand(async (context, flags: CreateFlags) => {
-  if (flags.verify !== undefined) return verifyExisting(context, flags, flags.verify, flags.to);
-  if (flags.noLab && !flags.prove) {
-    throw new CastleError("command/usage", {
-      message: "--no-lab applies only to castle backup verify",
-      hint: "castle backup verify --new --no-lab",
-    });
-  }
   if (!flags.dryRun && flags.to === undefined) await offerBackupMove(context);
-  return createBackup(context, flags, { verifies: flags.prove });
+  return createBackup(context, { ...flags, noLab: false }, { verifies: false });
 });
 
 /** @throws CastleError command/usage, backup/…; with --new, the same as `backupCastle` */

@@ -3,12 +3,9 @@ import {
   argument,
   clusterFlags,
   dryRunFlag,
-  formerFlag,
-  formerSwitch,
   installToolsFlag,
   machineTimeoutFlag,
   optionalArgument,
-  optionalText,
   parsedFlag,
   parseWholeNumber,
   switchFlag,
@@ -45,9 +42,6 @@ const createCommand = defineCommand({
     keep: countFlag("Number of recent backups to keep"),
     keepDays: countFlag("Number of days to keep backups"),
     dryRun: switchFlag("Only show what would be written and deleted"),
-    prove: formerSwitch("castle backup verify --new"),
-    verify: formerFlag(optionalText, "castle backup verify BACKUP"),
-    noLab: formerSwitch("castle backup verify --no-lab"),
   },
   loader: async () => (await import("./backup.run.ts")).backupCastle,
 });
@@ -73,7 +67,7 @@ const verifyCommand = defineCommand({
   loader: async () => (await import("./backup.run.ts")).verifyCastleBackup,
 });
 
-export const backupListCommand = defineCommand({
+const listCommand = defineCommand({
   brief: "List backups, newest first, and show which are verified",
   fullDescription:
     "Lists the backups by their file names, so no key is needed. PLACE is a folder, or an s3:// or sftp:// address.",
@@ -148,7 +142,7 @@ export const backupRoutes = defineRoutes({
   docs: { brief: "Create, verify, read or prune encrypted backups", hideRoute: { create: true } },
   routes: {
     create: createCommand,
-    list: backupListCommand,
+    list: listCommand,
     verify: verifyCommand,
     files: filesCommand,
     extract: extractCommand,

@@ -29,7 +29,7 @@ export const scale = createCommand(async (context, flags: ScaleFlags, count?: nu
 });
 
 export const shift = createClusterCommand(async (context, flags: ShiftFlags) => {
-  const { to, addressRange: pool = flags.pool } = flags;
+  const { to, addressRange: pool } = flags;
   return formatOutcome(context.castle, "shift", await runShift(context, flags, { to, pool }));
 });
 
@@ -47,8 +47,7 @@ export const resetNodes = createClusterCommand(async (context, flags: ResetFlags
 
 export const rebuildCastle = createClusterCommand(async (context, flags: RebuildFlags) => {
   const { castle } = context;
-  const newClusterSecrets = flags.newClusterSecrets || flags.newIdentity;
-  const { created, ...reviewed } = await runRebuild(context, { ...flags, newClusterSecrets });
+  const { created, ...reviewed } = await runRebuild(context, flags);
   return created === undefined
     ? formatNodeChange(castle, "rebuild", reviewed)
     : formatUpResult(castle, created);

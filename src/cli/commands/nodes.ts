@@ -4,15 +4,12 @@ import {
   changeFlags,
   dataLossFlag,
   type FlagValues,
-  formerFlag,
-  formerSwitch,
   ignoreBudgetsFlag,
   keyLossFlag,
   listFlag,
   machineTimeoutFlag,
   nameArgument,
   nodeChangeFlags,
-  optionalText,
   parsedFlag,
   parseWholeNumber,
   switchFlag,
@@ -54,7 +51,6 @@ const shiftFlags = {
     "FIRST-LAST",
     "The load balancer's new addresses (default: the old ones, moved by the same offset)",
   ),
-  pool: formerFlag(optionalText, "--address-range"),
 } as const;
 
 export type ShiftFlags = FlagValues<typeof shiftFlags>;
@@ -97,7 +93,6 @@ const rebuildFlags = {
   newClusterSecrets: switchFlag(
     "Create new certificate authorities, tokens and keys; the store keeps the old ones",
   ),
-  newIdentity: formerSwitch("--new-cluster-secrets"),
   ...keyLossFlag,
 } as const;
 

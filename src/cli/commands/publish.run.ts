@@ -33,7 +33,7 @@ export const publish = createCommand(async (context, flags: PublishFlags, name?:
   const request = { ...flags, name };
   if (flags.lock) return formatLock(await lockSite(context, request));
   if (flags.dockerfile) return formatDockerFiles(await writeDockerFiles(context, request));
-  if (flags.dryRun || flags.plan) return formatPublishPlan(await previewRelease(context, request));
+  if (flags.dryRun) return formatPublishPlan(await previewRelease(context, request));
   return formatReceipt(await (flags.resume ? resumeRelease : releaseSite)(context, request), context.now());
 });
 

@@ -2,7 +2,6 @@ import { defineCommand } from "../define-command.ts";
 import {
   clusterFlags,
   type FlagValues,
-  formerSwitch,
   insecureRegistryFlag,
   optionalArgument,
   sitePositional,
@@ -18,7 +17,6 @@ export type TargetFlags = FlagValues<typeof targetFlags>;
 const publishFlags = {
   ...targetFlags,
   dryRun: switchFlag("Only build the site and compare it with the live release"),
-  plan: formerSwitch("--dry-run"),
   resume: switchFlag("Only verify the release in the GitOps repository"),
   lock: switchFlag("Only pin the base image, the build and Hugo in the site's castle.lock"),
   pages: textFlag("FOLDER", "With --lock: publish this folder of the site without a build"),

@@ -7,7 +7,6 @@ test.each([
   [{ pool: ["db"], count: 3, workers: 1 }, undefined, { db: 3, workers: 1 }],
   [{ pool: ["db"], workers: 3 }, undefined, { db: 3 }],
   [{ pool: ["db=1", "web=2"], workers: 3 }, undefined, { db: 1, web: 2, workers: 3 }],
-  [{ pool: ["192.0.2.1-192.0.2.9"], workers: 3 }, undefined, { workers: 3 }],
 ])("%j with the argument %s means %j", (flags, argument, counts) => {
   expect(readScaleRequest(flags, argument).counts).toEqual(counts);
 });

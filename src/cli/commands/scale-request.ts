@@ -1,6 +1,5 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { ScaleRequest } from "../../cluster/node/spec-edit.ts";
-import { parseRange } from "../../spec/address.ts";
 import type { ScaleFlags } from "./nodes.ts";
 
 type ScaleRequestFlags = Pick<ScaleFlags, "controlPlanes" | "workers" | "pool" | "count" | "names">;
@@ -10,9 +9,7 @@ type ScaleRequestFlags = Pick<ScaleFlags, "controlPlanes" | "workers" | "pool" |
  * @throws CastleError command/usage
  */
 export function readScaleRequest(flags: ScaleRequestFlags, argument?: number): ScaleRequest {
-  const { controlPlanes, count, names = [] } = flags;
-  // CASTLE_POOL may be set for castle shift, where it is a range of addresses.
-  const pools = (flags.pool ?? []).filter((word) => parseRange(word) === undefined);
+  const { controlPlanes, count, names = [], pool: pools = [] } = flags;
   const bare = pools.filter((word) => !word.includes("="));
   const isWorkersLent = bare.length > 0 && (count ?? argument) === undefined;
   const numbers = [count, argument, isWorkersLent ? flags.workers : undefined].filter(

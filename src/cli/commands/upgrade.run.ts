@@ -27,8 +27,7 @@ import { runUpgradeRehearsal } from "../../features/rehearsal/run-upgrade-rehear
 import type { UpgradeFlags } from "./upgrade.ts";
 import type { Rehearsal } from "../../features/upgrade/documents.ts";
 
-export const upgradeCastle = createCommand(async (context, given: UpgradeFlags) => {
-  const flags = { ...given, noVerify: given.noVerify || given.noProve };
+export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) => {
   const { file, dryRun, until } = flags;
   const { report, warnings } = collectWarnings(context.report);
   const castleContext = await loadCastle({ ...context, report }, file);

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
 import { castle, fakeTerminal } from "../../test/fixtures/cli-context.ts";
 import * as backups from "../cluster/backup/find-backups.ts";
+import * as storages from "../cluster/backup/open-storage.ts";
 import * as infrastructure from "../cluster/hypervisor/infrastructure.ts";
 import * as target from "../features/publish/publish-target.ts";
 import * as machines from "../cluster/infrastructure/ledger/unlisted-machines.ts";
@@ -16,7 +17,6 @@ import * as plan from "../features/publish/publish-plan.ts";
 import * as publish from "../features/publish/publish-site.ts";
 import * as up from "../cluster/up/change-with-up.ts";
 import { app } from "./app.ts";
-import { findCommand, listCommands, listFlags } from "./command-line.ts";
 import { completeWords } from "./completion.ts";
 import { addEnvironmentFlags } from "./environment-flags.ts";
 
@@ -37,7 +37,7 @@ function replace(module: object, name: string, replacement: (...args: never[]) =
 beforeEach(() => {
   type Flags = Record<string, string>;
   replace(backups, "findBackup", async (_, backup: string, place?: string) => location(`${place} ${backup}`));
-  replace(backups, "openBackupStorage", (_, list) => record({ list }));
+  replace(storages, "openBackupStorage", (_, list) => record({ list }));
   replace(take, "takeBackup", async (_, { to, keep, keepDays }: Flags) => {
     requests.push({ take: [to, keep, keepDays] });
     return { ...location(to), taken: new Date(0), bytes: 1, objects: 1, removed: [] };
@@ -75,11 +75,11 @@ async function run(line: string) {
 }
 
 const RANGE = "10.0.0.200-10.0.0.209";
-const PAIRS = [
-  ["backups --from there", "backup list --from there", [{ list: "there" }]],
-  ["backup --verify newest", "backup verify", [{ verify: { description: "undefined newest" } }]],
+
+test.each([
+  ["backup list --from there", [{ list: "there" }]],
+  ["backup verify", [{ verify: { description: "undefined newest" } }]],
   [
-    "backup --verify old --to there --no-lab --install-tools --timeout 9",
     "backup verify old --from there --no-lab --install-tools --timeout 9",
     [
       {
@@ -90,40 +90,20 @@ const PAIRS = [
       },
     ],
   ],
-  ["CASTLE_VERIFY=old backup", "backup verify old", [{ verify: { description: "undefined old" } }]],
   [
-    "backup --prove --to there --keep 2 --keep-days 3",
     "backup verify --new --to there --keep 2 --keep-days 3",
     [{ take: ["there", 2, 3] }, { verify: { description: "there" } }],
   ],
-  [
-    "CASTLE_PROVE=1 backup",
-    "backup verify --new",
-    [{ take: [undefined, undefined, undefined] }, { verify: {} }],
-  ],
-  ["backup --prove --dry-run --to there", "backup verify --new --dry-run --to there", [{ preview: "there" }]],
-  ["rebuild --new-identity", "rebuild --new-cluster-secrets", ["new secrets"]],
-  ["CASTLE_NEW_IDENTITY=1 rebuild", "CASTLE_NEW_CLUSTER_SECRETS=1 rebuild", ["new secrets"]],
-  [`shift --to 10.0.0.9 --pool ${RANGE}`, `shift --to 10.0.0.9 --address-range ${RANGE}`, [{ pool: RANGE }]],
-  [
-    `CASTLE_POOL=${RANGE} shift --to 10.0.0.9`,
-    `shift --to 10.0.0.9 --address-range ${RANGE}`,
-    [{ pool: RANGE }],
-  ],
-  ["upgrade --no-prove", "upgrade --no-verify", [{ noVerify: true }]],
-  ["publish --plan", "publish --dry-run", ["plan"]],
-  ["CASTLE_PLAN=1 publish --resume", "CASTLE_DRY_RUN=1 publish --resume", ["plan"]],
-] as const;
-
-test.each(PAIRS)("%s is %s", async (former, current, expected) => {
-  const result = await run(current);
-  expect(result).toMatchObject({ requests: expected });
-  expect(await run(former)).toEqual(result);
-});
-
-test("castle apps is castle app list", () => {
-  expect(findCommand(app.root, ["apps"])).toBeDefined();
-  expect(findCommand(app.root, ["apps"])).toBe(findCommand(app.root, ["app", "list"]));
+  ["backup verify --new", [{ take: [undefined, undefined, undefined] }, { verify: {} }]],
+  ["backup verify --new --dry-run --to there", [{ preview: "there" }]],
+  ["rebuild --new-cluster-secrets", ["new secrets"]],
+  ["CASTLE_NEW_CLUSTER_SECRETS=1 rebuild", ["new secrets"]],
+  [`shift --to 10.0.0.9 --address-range ${RANGE}`, [{ pool: RANGE }]],
+  ["upgrade --no-verify", [{ noVerify: true }]],
+  ["publish --dry-run", ["plan"]],
+  ["CASTLE_DRY_RUN=1 publish --resume", ["plan"]],
+])("%s reaches its operation", async (line, expected) => {
+  expect(await run(line)).toMatchObject({ requests: expected });
 });
 
 test("castle backup alone creates a backup and does not verify it", async () => {
@@ -132,6 +112,7 @@ test("castle backup alone creates a backup and does not verify it", async () => 
 });
 
 test.each([
+  "backup --no-lab",
   "backup verify --new old",
   "backup verify --new --from there",
   "publish --dry-run --lock",
@@ -144,23 +125,8 @@ test.each([
   }),
 );
 
-const hiddenFlags = listCommands(app.root).flatMap(({ name, command }) =>
-  listFlags(command).flatMap(({ flag, hidden }) => (hidden ? [[name.slice("castle ".length), flag]] : [])),
-);
-const complete = (...words: string[]) => completeWords(app, words, fakeTerminal({ cwd }).context);
-
-test.each(hiddenFlags)("%s %s is compared above, and is not in help or completion", async (name, flag) => {
-  expect(PAIRS.some(([former]) => former.startsWith(name) && former.includes(flag))).toBe(true);
-  expect((await castle({ cwd }, name, "--help")).stdout).not.toContain(flag);
-  const proposed = await complete(name, "--");
-  expect(proposed).toContain("--file");
-  expect(proposed).not.toContain(flag);
-});
-
-test("help and completion show one name for each command", async () => {
-  expect((await castle({ cwd }, "--help")).stdout).not.toMatch(/^ +(apps|backups) /m);
-  expect(await complete("")).not.toMatch(/^(apps|backups)\t/m);
-  expect((await complete("backup", "")).match(/^\w+/gm)).toEqual([
+test("completion proposes the subcommands of backup, but not its default command", async () => {
+  expect((await completeWords(app, ["backup", ""], fakeTerminal({ cwd }).context)).match(/^\w+/gm)).toEqual([
     "list",
     "verify",
     "files",
