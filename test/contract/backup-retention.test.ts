@@ -1,6 +1,6 @@
 import { copyFile, readdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { beforeEach, describe, expect, it, vi } from "vitest";
+import { beforeEach, describe, expect, it } from "vitest";
 import { noteRestore } from "../../src/cluster/backup/files/copies.ts";
 import { documents } from "../../src/cli/documents.ts";
 import * as secretStore from "../../src/cluster/secrets/secret-store.ts";
@@ -11,9 +11,7 @@ import { listIds, resticEnvironment } from "../../src/cluster/backup/volumes/rep
 import { recordHost } from "../../src/cluster/backup/volumes/restic-locks.ts";
 import { fakeTerminal } from "../fixtures/cli-context.ts";
 import { canRunLab } from "../fixtures/parts.ts";
-import { checkOutCommit } from "../fixtures/released-castle.ts";
 import {
-  api,
   backUp,
   command,
   fill,
@@ -25,7 +23,6 @@ import {
   root,
   runRestic,
   setUp,
-  signal,
   snapshotOf,
   succeed,
   warnings,
@@ -35,21 +32,6 @@ import {
 beforeEach(setUp);
 
 const list = async () => documents.CastleBackups.parse(JSON.parse(await succeed("backup list -o json")));
-
-/** Runs the retention and the search for unused snapshots of 0.4.0. */
-async function expireAsReleased(): Promise<readonly string[]> {
-  const source = join(await checkOutCommit("de5d05f8", root), "src");
-  const { readBackups, removeBackup } = await import(join(source, "backup/stored-backups.ts"));
-  const { planRetention } = await import(join(source, "backup/retention.ts"));
-  const { storage } = repository;
-  const { removed } = planRetention(await readBackups(storage, "fort"), writer, { count: 1 }, new Date());
-  for (const name of removed) await removeBackup(storage, name);
-  vi.doMock(join(source, "volumes/restic.ts"), () => ({
-    runRestic: async () => [JSON.parse((await runRestic("snapshots", "--json")).stdout)],
-  }));
-  const { findUnusedSnapshots } = await import(join(source, "volumes/repository-upkeep.ts"));
-  return findUnusedSnapshots({ api, repository, signal }, "w1", writer, new Date(2100, 0));
-}
 
 describe("retention", { timeout: 180_000 }, () => {
   it("keeps only the last full snapshot of an emptied claim, until the owner releases it", async () => {
@@ -67,7 +49,6 @@ describe("retention", { timeout: 180_000 }, () => {
     expect(new Set(await listSnapshots())).toEqual(new Set([snapshotOf(full), ...own]));
     expect(await list()).toMatchObject({ backups: [{}], kept: [{ backup: full.name }], losses: [{}] });
     expect(await succeed("backup list")).toMatch(/home\/photos +fort-.* 20 files/);
-    expect(await expireAsReleased()).toEqual([]);
     await succeed("backup prune --keep 1");
     // As `castle volumes restore --from` opens it.
     const env = { HOME: root, CASTLE_AGE_IDENTITY: identity };
@@ -89,12 +70,12 @@ describe("retention", { timeout: 180_000 }, () => {
     expect((await backUp()).losses).toEqual([]);
   });
 
-  it("keeps that snapshot if an earlier release deletes its backup, until the data is back", async () => {
+  it("keeps that snapshot until the data is back", async () => {
     await fill("photos", 20);
     const full = await backUp({});
     await fill("photos", 0);
     await backUp({});
-    expect(await expireAsReleased()).toEqual([]);
+    await succeed("backup prune --keep 1");
     expect(await list()).toMatchObject({ backups: [{}], kept: [{ snapshot: snapshotOf(full) }] });
     await fill("photos", 19);
     const back = await backUp();
@@ -117,13 +98,12 @@ describe("retention", { timeout: 180_000 }, () => {
     expect(await listSnapshots()).toHaveLength(4);
   });
 
-  it("keeps a pinned backup, also in an earlier release", async () => {
+  it("keeps a pinned backup", async () => {
     await fill("photos", 1);
     const { name } = await backUp();
     expect((await command("backup pin other")).stderr).toContain("no backup of cluster fort named other");
     await succeed("backup pin newest");
     expect((await backUp()).removed).toEqual([]);
-    await expireAsReleased();
     expect((await list()).backups[1]).toMatchObject({ name, pinned: true, origin: writer });
     await succeed(`backup unpin ${name}`);
     expect((await backUp()).removed).toContain(name);

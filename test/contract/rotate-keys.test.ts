@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { copyFile, cp, mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
@@ -11,6 +12,7 @@ import {
   openSecretStore,
 } from "../../src/cluster/secrets/secret-store.ts";
 import { serveInfisical } from "../../src/lab/infisical/server.ts";
+import { readOutdatedProtection, saveProtection } from "../../src/cluster/backup/take/protection.ts";
 import { installSchedule } from "../../src/cluster/backup/schedule/install-schedule.ts";
 import { deriveRecipient, generateKey } from "../../src/clients/secrets/age.ts";
 import { run } from "../../src/support/run.ts";
@@ -50,16 +52,24 @@ async function createWithBackup(spec: string, others: readonly string[] = []) {
   const volumesKey = new Secret("first");
   await cluster.openRun().store.put({ "volumes-key": volumesKey });
   const recipient = [await deriveRecipient(await cluster.readKey()), ...others].join(" ");
-  await installSchedule(cluster.openRun(), cluster.api.server.api, {
-    spec: "",
-    recipient,
-    access,
-    volumesKey,
-  });
+  const inputs = { spec: "", recipient, access, volumesKey };
+  await installSchedule(cluster.openRun(), cluster.api.server.api, inputs);
   const readSettings = () =>
     settingsShape.parse(JSON.parse(cluster.api.readSecret("castle-storage/backup")["settings.json"] ?? ""));
-  return { ...cluster, s3, readSettings };
+  return { ...cluster, s3, readSettings, inputs };
 }
+
+it("a schedule counts as outdated until its CronJob is replaced", async () => {
+  const { openRun, api, readSettings, inputs } = await createScheduled();
+  const run = openRun();
+  expect(await readOutdatedProtection(run.store)).toBeUndefined();
+  await saveProtection(run.store, readSettings(), inputs.access);
+  const tooLarge = { ...inputs, spec: randomBytes(2 * 1024 ** 2).toString("base64") };
+  await expect(installSchedule(run, api.server.api, tooLarge)).rejects.toThrow("holds only 1 MiB");
+  expect(await readOutdatedProtection(run.store)).toBeDefined();
+  await installSchedule(run, api.server.api, inputs);
+  expect(await readOutdatedProtection(run.store)).toBeUndefined();
+});
 
 function readStoreWith({ context }: Cluster, key: Secret) {
   return openSecretStore({ ...context, env: { ...context.env, CASTLE_AGE_IDENTITY: key.reveal() } }).list();

@@ -26,7 +26,6 @@ export const runPrune = createClusterCommand(
       ...waiting.map(
         ({ claim, backup }) => `  ~ the released snapshot of ${claim} stays as long as ${backup}`,
       ),
-      ...plan.keptWhole.map((name) => `  ~ ${name} has expired, but stays with its kept snapshot`),
       ...(plan.unjudged.length > 0
         ? [`  ~ ${plan.unjudged.length} backups are skipped; castle backup list shows their origin`]
         : []),

@@ -21,6 +21,7 @@ import {
   openWithStore,
 } from "../../cluster/backup/volumes/repository.ts";
 import { readWriters } from "../../cluster/backup/volumes/restic-locks.ts";
+import { assertScheduleKeepsSnapshots } from "../../cluster/backup/schedule/outdated.ts";
 import { listClusterIds } from "../../cluster/backup/restore/backup-copies.ts";
 import { addStoredAccess } from "../../cluster/backup/location/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
@@ -76,6 +77,7 @@ async function planPrune(context: CastleContext, options: PruneOptions) {
   const { storage, retention } = openTarget(withAccess, options);
   const cluster = clusterIdentity(await requireSecret({ castle, store }, "talos-secrets")).id;
   const place = { storage, castle: castle.name };
+  await assertScheduleKeepsSnapshots({ ...place, store });
   const run = { ...place, writer: { cluster, hypervisor: nameHypervisor(castle) }, retention, report, now };
   const repository = (await isInitialized(place)) ? await openWithStore(store, place) : undefined;
   if (repository !== undefined) await assertRepositoryOpens(repository, []);

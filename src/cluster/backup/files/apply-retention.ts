@@ -63,12 +63,12 @@ export async function applyRetention(
 /** Reports what stays although the retention rules alone would delete it. */
 export function warnOfKept(
   { report, storage, writer, retention }: RetentionRun,
-  { removed, kept, keptWhole, unjudged }: RetentionPlan,
+  { removed, kept, unjudged }: RetentionPlan,
   fileless: readonly StoredBackup[],
 ): void {
   for (const copy of kept) {
     const { claim, backup } = copy;
-    if (!removed.includes(backup) && !keptWhole.includes(backup)) continue;
+    if (!removed.includes(backup)) continue;
     const reason =
       // The entries of a move are no claims.
       copy.awaitedBy?.some((entry) => parseClaim(entry) !== undefined)
@@ -77,9 +77,7 @@ export function warnOfKept(
     const what = `${describeSize(copy)} of ${claim}, which ${reason}`;
     report({
       type: "warning",
-      message: removed.includes(backup)
-        ? `${backup} has expired, but its snapshot with ${what}, is kept`
-        : `${backup} has expired but is kept: it has ${what}`,
+      message: `${backup} has expired, but its snapshot with ${what}, is kept`,
       hint: `when you no longer need that data: castle backup prune --release ${claim}`,
     });
   }

@@ -48,10 +48,6 @@ export const heldShape = z.object({
     .string()
     .optional()
     .meta({ description: "ID of the snapshot that was restored to this disk" }),
-  separable: z
-    .boolean()
-    .optional()
-    .meta({ description: "No release of castle deletes this snapshot just because its backup is gone" }),
 });
 
 export const saveShape = z

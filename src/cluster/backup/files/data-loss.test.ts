@@ -21,7 +21,7 @@ function backUp(nights: readonly Night[], common: Partial<HeldVolume> = {}, rest
   let records: readonly StoredCopy[] = [];
   for (const [index, night] of nights.entries()) {
     const [name, taken] = [String(index), new Date(index * 86_400_000)];
-    const about = { claim: "a/photos", node: "w", disk: "1", snapshot: name, hook: false, separable: true };
+    const about = { claim: "a/photos", node: "w", disk: "1", snapshot: name, hook: false };
     const size = typeof night === "number" ? { files: night, bytes: night * MIB } : night;
     const held = size === "deleted" ? [] : [{ ...about, files: 1, bytes: 1, ...common, ...size }];
     const disks = common.source === undefined ? ["1"] : held.map(({ disk }) => disk);
@@ -100,10 +100,6 @@ it.each<[string, Night[], number[], number | undefined]>([
 it("keeps only the snapshot of a deleted claim, and reports a claim that is created again empty", () => {
   expect(backUp([5, 5, "deleted", "deleted"], { source })).toEqual({ backups: 1, kept: [1] });
   expect(backUp([5, "deleted", { disk: "2" }], { source })).toEqual({ backups: 1, kept: [0], named: 0 });
-});
-
-it("keeps the whole backup if an earlier release would delete the snapshot without it", () => {
-  expect(backUp([{ bytes: MIB, separable: undefined }, 0, 0])).toEqual({ backups: 2, kept: [0], named: 0 });
 });
 
 it("does not trust the annotation that an earlier release has copied into a backup", () => {

@@ -108,8 +108,6 @@ export interface RetentionPlan {
   readonly removed: readonly string[];
   /** The snapshots that stay when their backups expire. */
   readonly kept: readonly StoredCopy[];
-  /** The names of expired backups that are not deleted, because an earlier release would then delete a kept snapshot. */
-  readonly keptWhole: readonly string[];
   /** The snapshots that need a record in NAME.kept. */
   readonly records: readonly StoredCopy[];
   /** The writer's other snapshots. Their records are deleted. */
@@ -145,11 +143,9 @@ export function planRetention(
     judged.filter((one) => !isReplaced(one)),
   );
   const kept = own.flatMap((copy) => fuller.get(copy.snapshot) ?? (last.has(copy) ? copy : []));
-  const due = findExpired(judged, retention, now).map(({ name }) => name);
-  const keptWhole = due.filter((name) => kept.some((copy) => copy.backup === name && !copy.separable));
-  const removed = due.filter((name) => !keptWhole.includes(name));
+  const removed = findExpired(judged, retention, now).map(({ name }) => name);
   const staying = new Set(judged.map(({ name }) => name).filter((name) => !removed.includes(name)));
-  // A snapshot from before a data loss gets its record now, because an earlier release may delete its backup.
+  // A snapshot from before a data loss has a record even while its backup stays, because that holds the time of the loss.
   const records = own.flatMap((copy) => {
     const isNeeded =
       staying.has(copy.backup) || copy.isRenamed === true
@@ -160,7 +156,7 @@ export function planRetention(
   const recorded = new Set(records.map(({ snapshot }) => snapshot));
   const dropped = own.filter(({ snapshot }) => !recorded.has(snapshot));
   const expired = dropped.filter(({ backup }) => !staying.has(backup)).map(({ snapshot }) => snapshot);
-  return { removed, kept, keptWhole, records, dropped, expired, unjudged };
+  return { removed, kept, records, dropped, expired, unjudged };
 }
 
 /**

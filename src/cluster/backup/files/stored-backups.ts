@@ -48,10 +48,7 @@ const proofShape = z.object({
   level: z.enum(["cluster", "data"]).optional(),
   /** The number of objects that were restored unchanged, or read. */
   objects: z.int(),
-  /**
-   * The cluster's last drill, which later records repeat so that it outlives its backup. It is no value of `level`,
-   * because 0.5.0 ignores a record with an unknown one, and would let the backup expire.
-   */
+  /** The cluster's last drill, passed or failed. Later records repeat it, so that it outlives its backup. */
   drill: drillShape.optional(),
 });
 
@@ -72,7 +69,7 @@ export interface StoredBackup {
   readonly isFromOtherHosts?: boolean;
 }
 
-/** Precedes the cluster ID of a pinned backup. Earlier releases take it for another cluster's, and so keep it too. */
+/** 0.6.0 stored a pin as this prefix of the cluster ID. */
 const PINNED = "pinned:";
 
 const originFileShape = originShape
@@ -84,10 +81,12 @@ const originFileShape = originShape
     taken: z.iso.datetime().optional(),
     /** With `taken`: its place among the backups before that time is unknown. */
     isMisdated: z.boolean().optional(),
+    /** Retention never deletes it. */
+    isPinned: z.boolean().optional(),
     /** As in its list of volumes, which takes another request. */
     save: saveShape.optional(),
   })
-  .transform((origin): typeof origin & { readonly isPinned?: boolean } =>
+  .transform((origin) =>
     origin.cluster.startsWith(PINNED)
       ? { ...origin, cluster: origin.cluster.slice(PINNED.length), isPinned: true }
       : origin,
@@ -117,10 +116,11 @@ export function formatSidecars(name: string, origin: NewOrigin, volumes: BackupV
   ];
 }
 
-export function formatOrigin(name: string, origin: z.infer<typeof originFileShape>) {
-  const { isPinned, ...fields } = origin;
-  const cluster = isPinned === true ? `${PINNED}${origin.cluster}` : origin.cluster;
-  return [originFileName(name), formatJson({ ...fields, cluster })] as const;
+export function formatOrigin(
+  name: string,
+  origin: z.infer<typeof originFileShape>,
+): readonly [name: string, content: Buffer] {
+  return [originFileName(name), formatJson({ ...origin, isPinned: origin.isPinned || undefined })];
 }
 
 export const PARALLEL_READS = 16;

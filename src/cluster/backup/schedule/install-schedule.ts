@@ -38,6 +38,8 @@ import { installMonitors, removeMonitors } from "./own-prometheus.ts";
 import {
   listFormerRecipients,
   type Protection,
+  readOutdatedProtection,
+  SCHEDULE_FORMAT,
   SCHEDULE_SECRET,
   saveProtection,
 } from "../take/protection.ts";
@@ -67,7 +69,10 @@ export async function installSchedule(
   const bundle = await store.get("talos-secrets");
   if (bundle === undefined) throw new Error("expected Talos secrets for an existing cluster");
   const settings = await buildSettings(run, api, inputs, bundle);
-  await saveProtection(store, settings, inputs.access);
+  const save = (format: number | undefined) => saveProtection(store, { ...settings, format }, inputs.access);
+  // An outdated CronJob counts as such until it is replaced, also if this run is interrupted.
+  const outdated = await readOutdatedProtection(store);
+  await save(outdated === undefined ? SCHEDULE_FORMAT : outdated.format);
   const installed = await readAnnotations(api, signal);
   const memoryMib = await planMemoryRequest(run, api);
   // A restored etcd contains old Jobs, including the unfinished one that took the backup.
@@ -79,6 +84,7 @@ export async function installSchedule(
   const secret = await buildSecret(run, { ...inputs, settings, bundle }, installed?.[INPUTS]);
   const schedule = buildSchedule(castle, await loadAgent("backup"), memoryMib);
   await applyObjects(api, [NAMESPACE_OBJECT, ...secret, ...schedule], options);
+  if (outdated !== undefined) await save(SCHEDULE_FORMAT);
   await updateMetrics(run, api);
 }
 

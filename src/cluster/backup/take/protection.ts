@@ -1,4 +1,4 @@
-import type { z } from "zod";
+import { z } from "zod";
 import { keepsAll } from "../files/retention.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
@@ -18,17 +18,25 @@ import { readIntactRecord, readReplaceableRecord } from "../../../clients/secret
 
 export const SCHEDULE_SECRET = { namespace: STORAGE_NAMESPACE, name: SCHEDULE_NAME };
 
-const protectionShape = settingsShape.pick({
-  place: true,
-  s3: true,
-  sftp: true,
-  retention: true,
-  selection: true,
-  alerts: true,
-  alertmanagerKeys: true,
-  recipient: true,
-  formerRecipients: true,
-});
+/** Increase this when a CronJob that is already installed would misread what castle writes to the location. */
+export const SCHEDULE_FORMAT = 1;
+
+const protectionShape = settingsShape
+  .pick({
+    place: true,
+    s3: true,
+    sftp: true,
+    retention: true,
+    selection: true,
+    alerts: true,
+    alertmanagerKeys: true,
+    recipient: true,
+    formerRecipients: true,
+  })
+  .extend({
+    /** Only in the secret store: the `SCHEDULE_FORMAT` of the castle that has installed the CronJob. */
+    format: z.int().optional(),
+  });
 
 /** The settings of a schedule that decide who can read its backups, where they go, how long they are kept, and who is alerted. */
 export type Protection = z.infer<typeof protectionShape>;
@@ -50,6 +58,14 @@ export async function readProtection(
 /** @throws CastleError secrets/unreadable */
 export function readSavedProtection(store: Pick<SecretStore, "get">): Promise<Protection | undefined> {
   return readIntactRecord(store, "backup-settings", protectionShape);
+}
+
+/** The settings of a schedule that an earlier version of castle has installed, according to the store. */
+export async function readOutdatedProtection(
+  store: Pick<SecretStore, "get">,
+): Promise<Protection | undefined> {
+  const saved = await readReplaceableRecord(store, "backup-settings", protectionShape);
+  return (saved?.format ?? 0) < SCHEDULE_FORMAT ? saved : undefined;
 }
 
 /** Secret stores do not support deletion, so a removed schedule is stored as empty values. */

@@ -17,6 +17,7 @@ import {
   openSecrets,
   previewRetention,
 } from "./create-backup.ts";
+import { resolveSafeRetention, warnOfIgnoredPin } from "../schedule/outdated.ts";
 import type { SaveRequest } from "../save/save-request.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import type { Castle } from "../../../spec/castle.ts";
@@ -54,6 +55,8 @@ export async function takeBackup(
   const store = run?.store ?? openSecretStore(context, report);
   await openSecrets({ castle, infrastructure, store, signal, save });
   await prepareSftp(context, store, storage);
+  const place = { store, storage, castle: castle.name, report };
+  if (save?.isReplaced === true) await warnOfIgnoredPin(place);
   const created = await createBackup({
     castle,
     infrastructure,
@@ -62,7 +65,7 @@ export async function takeBackup(
     spec,
     identity: await loadUserIdentity(context),
     storage,
-    retention: save === undefined ? retention : {},
+    retention: save === undefined ? await resolveSafeRetention(place, retention) : {},
     save,
     report,
     now,
@@ -98,13 +101,14 @@ export async function planBackup(
   context: CastleContext,
   options: BackupOptions,
 ): Promise<BackupLocation & Pick<CreatedBackup, "removed">> {
-  const { castle, now } = context;
-  const { storage, retention } = openTarget(context, options);
+  const { castle, now, report } = context;
+  const { storage, retention: wanted } = openTarget(context, options);
   const name = backupFileName({ castle: castle.name, taken: now() });
   await checkSecrets(context);
-  const store = openSecretStore(context, context.report);
+  const store = openSecretStore(context, report);
   await assertBackupPossible({ ...context, store, infrastructure: await requireInfrastructure(context) });
   await resolveRecipients(context, store, storage);
+  const retention = await resolveSafeRetention({ store, storage, castle: castle.name, report }, wanted);
   const removed = await previewRetention({ castle, storage, retention, now, store }, () =>
     loadUserIdentity(context, name),
   );

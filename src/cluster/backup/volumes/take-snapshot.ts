@@ -78,7 +78,6 @@ export async function takeSnapshot(
     node,
     hook: false,
     files: summary.total_files_processed,
-    separable: true,
   };
 }
 

@@ -1,0 +1,71 @@
+import type { SecretStore } from "../../../clients/secrets/store.ts";
+import type { BackupStorage } from "../../../clients/storage/storage.ts";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import type { Report } from "../../../support/journal/step.ts";
+import { keepsAll, type Retention } from "../files/retention.ts";
+import { readBackups } from "../files/stored-backups.ts";
+import { readOutdatedProtection } from "../take/protection.ts";
+
+/*
+ * The CronJob runs the castle that installed it, until the next `castle up`. Its retention would delete data that this
+ * castle has marked as kept. The secret store says which one is installed, so these checks need no running cluster.
+ */
+
+interface ScheduledPlace {
+  readonly store: Pick<SecretStore, "get">;
+  readonly storage: BackupStorage;
+  readonly castle: string;
+}
+
+const CAUSE = "The backup schedule runs an earlier version of castle";
+const HINT = "update the schedule: castle up";
+
+async function hasOutdatedSchedule({ store, storage }: ScheduledPlace): Promise<boolean> {
+  const outdated = await readOutdatedProtection(store);
+  return outdated?.place.replace(/\/+$/, "") === storage.description;
+}
+
+/**
+ * The CronJob of 0.5.0 deletes each of its snapshots whose backup is gone, even the last copy of a claim. That release's
+ * backups lack `lastUnchecked`. Without any of them, the location has no such snapshot.
+ */
+async function endangersSnapshots(place: ScheduledPlace): Promise<boolean> {
+  if (!(await hasOutdatedSchedule(place))) return false;
+  const backups = await readBackups(place.storage, place.castle, 0);
+  return backups.some(({ origin }) => origin?.lastUnchecked === undefined);
+}
+
+/** @throws CastleError backup/schedule */
+export async function assertScheduleKeepsSnapshots(place: ScheduledPlace): Promise<void> {
+  if (!(await endangersSnapshots(place))) return;
+  throw new CastleError("backup/schedule", {
+    message: `${CAUSE}, which may delete the snapshots that a prune keeps, so nothing was deleted`,
+    hint: HINT,
+  });
+}
+
+/** A backup is still taken if `assertScheduleKeepsSnapshots` would refuse, but it deletes nothing. */
+export async function resolveSafeRetention(
+  run: ScheduledPlace & { readonly report: Report },
+  retention: Retention,
+): Promise<Retention> {
+  if (keepsAll(retention) || !(await endangersSnapshots(run))) return retention;
+  run.report({ type: "warning", message: `${CAUSE}, so only the schedule deletes old backups`, hint: HINT });
+  return {};
+}
+
+/** @throws CastleError backup/schedule */
+export async function assertScheduleKeepsPins(place: ScheduledPlace): Promise<void> {
+  if (!(await hasOutdatedSchedule(place))) return;
+  throw new CastleError("backup/schedule", {
+    message: `${CAUSE}, which would delete a pinned backup like any other, so nothing was pinned`,
+    hint: HINT,
+  });
+}
+
+/** For the pinned save before an overwrite, which must not stop a restore. */
+export async function warnOfIgnoredPin(run: ScheduledPlace & { readonly report: Report }): Promise<void> {
+  if (!(await hasOutdatedSchedule(run))) return;
+  const message = `${CAUSE}, which lets the saved data expire like any other backup`;
+  run.report({ type: "warning", message, hint: HINT });
+}
