@@ -1,6 +1,5 @@
 import { expect, it } from "vitest";
 import { parseCastle } from "../../test/fixtures/proxmox-spec.ts";
-import { decodeText } from "../support/decode-text.ts";
 import { parseSpec } from "./parse.ts";
 import { warnings } from "./warnings.ts";
 import { readYamlDocuments } from "./yaml-documents.ts";
@@ -14,8 +13,10 @@ function listProblems(text: string) {
     : [];
 }
 
-it("reads a file whose lines end with CR", () => {
-  expect(parseCastle(decodeText(Buffer.from(SPEC.replaceAll("\n", "\r")))).network.mtu).toBe(1400);
+it("names CR line ends", () => {
+  expect(listProblems(SPEC.replaceAll("\n", "\r")).join()).toContain(
+    "save the file with LF or CRLF line ends",
+  );
 });
 
 it.each([

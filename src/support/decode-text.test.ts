@@ -1,17 +1,22 @@
 import { expect, it } from "vitest";
-import { decodeText } from "./decode-text.ts";
+import { decodeEditableText, decodeText, decodeValidText } from "./decode-text.ts";
 
 const TEXT = "castle: festung\n# Straße\n";
-const utf16 = Buffer.from(TEXT, "utf16le");
-const swapped = Buffer.from(utf16).swap16();
+const MARKED = `\uFEFF${TEXT}`;
 
 it.each([
   ["UTF-8", Buffer.from(TEXT), TEXT],
-  ["UTF-8 with its mark, which stays", Buffer.from(`\uFEFF${TEXT}`), `\uFEFF${TEXT}`],
-  ["UTF-16 as Windows saves it", Buffer.concat([Buffer.from([0xff, 0xfe]), utf16]), TEXT],
-  ["UTF-16 the other way round", Buffer.concat([Buffer.from([0xfe, 0xff]), swapped]), TEXT],
-  ["UTF-16 without a mark", utf16, TEXT],
-  ["nothing", Buffer.alloc(0), ""],
-])("reads %s", (_what, bytes, text) => {
-  expect(decodeText(bytes)).toBe(text);
+  ["UTF-8 with a mark", Buffer.from(MARKED), MARKED],
+  ["UTF-16 with a mark", Buffer.from(MARKED, "utf16le"), TEXT],
+])("reads %s, and keeps only the mark that an edit writes back", (_, bytes, editable) => {
+  expect([decodeText(bytes), decodeValidText(bytes), decodeEditableText(bytes)]).toEqual([
+    TEXT,
+    TEXT,
+    editable,
+  ]);
+});
+
+it("tells invalid bytes from a replacement character in the text", () => {
+  expect(decodeValidText(Buffer.from(TEXT, "latin1"))).toBeUndefined();
+  expect(decodeValidText(Buffer.from("\uFFFD"))).toBe("\uFFFD");
 });

@@ -1,17 +1,20 @@
-/** Detects the encoding from the BOM, or from the zero byte next to the first character, which is assumed to be ASCII. */
-export function detectEncoding([first, second]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";
-  const isBig = (first === 0xfe && second === 0xff) || (first === 0 && second !== 0 && second !== undefined);
-  return isBig ? "utf-16be" : "utf-8";
-}
+import { getBOMEncoding, legacyHookDecode } from "@exodus/bytes/encoding-lite.js";
+import { tryCall } from "./try-call.ts";
 
 /**
- * Decodes UTF-8, or UTF-16 with or without a BOM, as PowerShell's `>` and older editors write it. Anything else is
- * decoded as UTF-8 with replacement characters. If all lines end with CR alone, they get LF instead.
+ * Decodes UTF-8, or UTF-16 with a byte order mark, as PowerShell's `>` writes it. The mark is dropped, and invalid
+ * bytes become U+FFFD.
  */
 export function decodeText(bytes: Uint8Array): string {
-  const encoding = detectEncoding(bytes);
-  // Preserves the BOM in case castle writes the file back.
-  const text = new TextDecoder(encoding, { ignoreBOM: encoding === "utf-8" }).decode(bytes);
-  return /\n(?!$)/.test(text) ? text : text.replaceAll(/\r(?!\r*\n)/g, "\n");
+  return legacyHookDecode(bytes);
+}
+
+/** Like `decodeText`, but returns undefined if any bytes are invalid. */
+export function decodeValidText(bytes: Uint8Array): string | undefined {
+  return tryCall(() => new TextDecoder(getBOMEncoding(bytes) ?? "utf-8", { fatal: true }).decode(bytes));
+}
+
+/** Like `decodeText`, but keeps the mark of a UTF-8 file, so that castle writes it back after an edit. */
+export function decodeEditableText(bytes: Uint8Array): string {
+  return (getBOMEncoding(bytes) === "utf-8" ? "\uFEFF" : "") + decodeText(bytes);
 }

@@ -27,7 +27,6 @@ test.each([
   ["bom", "\uFEFFhunter2\r\n", "hunter2"],
   ["utf-16le", Buffer.from("\uFEFFhunter2é\r\n", "utf16le"), "hunter2é"],
   ["utf-16be", Buffer.from("\uFEFFhunter2\r\n", "utf16le").swap16(), "hunter2"],
-  ["utf-16-without-bom", Buffer.from("hunter2", "utf16le"), "hunter2"],
   ["old-line-end", "hunter2\r", "hunter2"],
   ["zero-byte", "h\0unter2", "h\0unter2"],
   ["binary", "\x01hunter2\n", "\x01hunter2\n"],

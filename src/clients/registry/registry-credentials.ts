@@ -81,7 +81,7 @@ async function readConfig(path: string): Promise<Config | undefined> {
     throw credentialsError(`${path} cannot be read: ${cause.message}`, cause);
   });
   if (bytes === undefined) return undefined;
-  const text = decodeText(bytes).replace(/^\uFEFF/, "");
+  const text = decodeText(bytes);
   if (text.trim() === "") return {};
   const parsed = configShape.safeParse(readJson(text, path));
   if (parsed.success) return parsed.data;

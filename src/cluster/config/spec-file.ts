@@ -5,7 +5,7 @@ import { basename, dirname, join, relative, resolve } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { formatProblems } from "../../spec/problem-text.ts";
 import { isPublication, parsePublication, type Publication } from "../../spec/publication.ts";
-import { decodeText } from "../../support/decode-text.ts";
+import { decodeEditableText, decodeText } from "../../support/decode-text.ts";
 import { quoteForShell } from "../../support/quote.ts";
 import { type RestoredVersions, resolveVersions } from "./installed-versions.ts";
 import type { HostContext, SpecFile } from "../context/context.ts";
@@ -52,7 +52,7 @@ export async function readSpecText(
       cause,
     });
   });
-  if (bytes.length <= MAX_BYTES) return decodeText(bytes);
+  if (bytes.length <= MAX_BYTES) return decodeEditableText(bytes);
   throw new CastleError("spec/invalid", {
     message: `${file} is larger than ${MAX_BYTES / 1024 ** 2} MiB`,
     hint: "move large patches to files of their own, and manifests to the GitOps repository",

@@ -7,7 +7,7 @@ import { type Counts, type Layout, scaleLayout, shiftLayout } from "../../spec/e
 import { listPoolSections } from "../../spec/edit/pool-section.ts";
 import { type EditedSpec, parseOrThrow, smallestEdit } from "../../spec/edit/spec-edit.ts";
 import { dropDomain } from "../../spec/identity.ts";
-import { decodeText } from "../../support/decode-text.ts";
+import { decodeEditableText } from "../../support/decode-text.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { listQuarantinedAddresses } from "../infrastructure/ledger/address-guard.ts";
@@ -123,7 +123,7 @@ export async function writeSpec(
   { path, before, text }: SpecEdit,
 ): Promise<void> {
   if (before === text) return;
-  const now = decodeText(await readFile(path));
+  const now = decodeEditableText(await readFile(path));
   if (now === text) return;
   if (now !== before) throw specChangedError(path);
   // The ledger comes first: an interruption in between leaves a harmless record.

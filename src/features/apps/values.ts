@@ -21,9 +21,7 @@ export async function readValues(file: string, allowPlainSecrets: boolean): Prom
     },
   );
   if (bytes.length > MAX_BYTES) throw invalid("is larger than 1 MiB");
-  const text = decodeText(bytes)
-    .replace(/^\uFEFF/, "")
-    .replace(/\r\n?/g, "\n");
+  const text = decodeText(bytes).replace(/\r\n?/g, "\n");
   if (/\uFFFD|[^\P{Cc}\t\n]/u.test(text)) throw invalid("is not UTF-8 or UTF-16 text");
   const document = parseDocument(text.replace(/\n---\s*$/, "\n"), { uniqueKeys: false });
   const [error] = document.errors;

@@ -21,9 +21,7 @@ export function readTreeFile(root: string, path: string): TreeFile | undefined {
     if (parts.some((part) => ["..", ".git", ".castle"].includes(part))) return undefined;
     const status = statSync(real);
     if (!status.isFile() || status.size > MAX_FILE_MIB * 2 ** 20) return undefined;
-    const text = decodeText(readFileSync(real))
-      .replace(/^\uFEFF/, "")
-      .replaceAll(/\r\n?/g, "\n");
+    const text = decodeText(readFileSync(real)).replaceAll(/\r\n?/g, "\n");
     return { root, path, target: parts.join("/"), text };
   } catch {
     return undefined;

@@ -1,5 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
+import { isUtf8 } from "node:buffer";
 import { fitsInfisical } from "../../clients/secrets/infisical-value.ts";
 import { isFormerValue, nameFormerValue, putWithCopy } from "../../clients/secrets/values.ts";
 import { EMPTY, isSameCluster } from "../../clients/secrets/version.ts";
@@ -9,11 +10,10 @@ import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { readBareSpec } from "../../cluster/config/spec-file.ts";
 import { explainHiddenCharacters } from "../../spec/mistakes/values.ts";
 import { isValueName } from "../../spec/values.ts";
-import { detectEncoding } from "../../support/decode-text.ts";
+import { decodeValidText } from "../../support/decode-text.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { Secret } from "../../support/secret.ts";
-import { tryCall } from "../../support/try-call.ts";
 import { readCurrentVersion } from "./recover.ts";
 import { withStoreLock } from "./store-lock.ts";
 import { readSavedVersions } from "./versions.ts";
@@ -144,15 +144,8 @@ async function readInput(stdin: Input, name: string): Promise<Secret> {
 /** Control characters other than tabs and line ends. */
 const BINARY = /[^\P{Cc}\t\r\n]/u;
 
-/** Drops a byte order mark. Unlike `decodeText`, it repairs nothing, because a key must stay exact. */
 function decodeValue(bytes: Uint8Array): string | undefined {
-  const decode = (encoding: string) => {
-    return tryCall(() => new TextDecoder(encoding, { fatal: true }).decode(bytes));
-  };
-  const encoding = detectEncoding(bytes);
-  const wide = encoding === "utf-8" ? undefined : decode(encoding);
-  // Most binary data is valid UTF-16. Without a mark, only the zero bytes of Latin text show that encoding.
-  const hasMark = bytes[0] !== 0 && bytes[1] !== 0;
-  const isText = wide !== undefined && !BINARY.test(wide) && (hasMark || !/[\u0100-\uFFFF]/.test(wide));
-  return isText ? wide : decode("utf-8");
+  const text = decodeValidText(bytes);
+  // Binary data that starts like a byte order mark is mostly valid UTF-16, and decoding it would change its bytes.
+  return text !== undefined && BINARY.test(text) && !isUtf8(bytes) ? undefined : text;
 }

@@ -1,7 +1,7 @@
 import { readFile, stat } from "node:fs/promises";
 import { editVersions } from "../../spec/edit/versions-edit.ts";
 import type { Castle } from "../../spec/castle.ts";
-import { decodeText } from "../../support/decode-text.ts";
+import { decodeEditableText } from "../../support/decode-text.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { runForCastle, specChangedError, type SpecSource } from "../../cluster/node/spec-edit.ts";
@@ -16,7 +16,7 @@ export async function writeVersions(source: SpecSource, versions: Partial<Versio
   const { path, file, text } = source;
   const edited = editVersions(text, file, versions, files);
   if (edited.text !== text) {
-    if (decodeText(await readFile(path)) !== text) throw specChangedError(path);
+    if (decodeEditableText(await readFile(path)) !== text) throw specChangedError(path);
     await writeFileAtomic(path, edited.text, (await stat(path)).mode % 0o1000);
   }
   return { ...source, text: edited.text };

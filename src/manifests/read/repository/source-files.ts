@@ -12,7 +12,6 @@ import { nearest } from "../../../spec/nearest.ts";
 import { memoize } from "../../../support/memoize.ts";
 import { tryCall } from "../../../support/try-call.ts";
 import { itemsOf } from "../objects/manifest.ts";
-import { decodeText } from "../objects/text.ts";
 import {
   isReadAlike,
   lineAt,
@@ -23,11 +22,13 @@ import {
 import type { BuiltObject } from "./objects.ts";
 import { isMapping } from "../../../spec/config-tree.ts";
 import type { Path } from "../../../spec/problem.ts";
+import { decodeValidText } from "../../../support/decode-text.ts";
 
 /** Folders that tools manage. */
 const SKIPPED: ReadonlySet<string> = new Set([".git", ".terraform", ".castle", "node_modules"]);
 /** Handwritten manifests are smaller. */
 const MAX_FILE_BYTES = 2_000_000;
+const GIT_CRYPT_MARK = "\0GITCRYPT";
 /** The copy of a version of a repository has only the size of a larger file. */
 export const MAX_COPY_BYTES = 16 * 1024 ** 2;
 const KUSTOMIZATIONS = ["kustomization.yaml", "kustomization.yml", "Kustomization"] as const;
@@ -176,10 +177,13 @@ export class SourceFiles {
     if (known !== undefined) return known;
     if (statSync(file).size > MAX_FILE_BYTES)
       throw new Error(`it is larger than ${MAX_FILE_BYTES / 1_000_000} MB`);
-    const decoded = decodeText(readFileSync(file));
-    if ("reason" in decoded) throw new Error(decoded.reason);
-    this.#text.set(file, decoded.text);
-    return decoded.text;
+    const bytes = readFileSync(file);
+    if (bytes.toString("latin1", 0, GIT_CRYPT_MARK.length) === GIT_CRYPT_MARK)
+      throw new Error("it is encrypted by git-crypt");
+    const text = decodeValidText(bytes);
+    if (text === undefined) throw new Error("it is neither UTF-8 nor UTF-16");
+    this.#text.set(file, text);
+    return text;
   }
 
   yaml(file: string, reader: YamlReader = "kustomize"): YamlFile {
