@@ -7,8 +7,8 @@ import type { BackupPlace } from "./rotated-secrets.ts";
 import { readBackups, type StoredBackup } from "./stored-backups.ts";
 
 /*
- * Backups go on while a claim is restored, and after that was interrupted. Without a record, the next one would delete
- * the snapshot of an owner who has chosen the oldest backup.
+ * Retention keeps a snapshot that a claim is waiting for. For example, the owner restores the oldest of seven backups, and
+ * the restore is interrupted. Without a record in `awaitedBy`, tonight's backup would delete that snapshot.
  */
 
 /** Makes retention keep the snapshot until `endWaiting` is called for the claim, or the owner releases it. */
@@ -23,6 +23,7 @@ export async function awaitCopy(
     (await readRecords(storage, castle)).find(({ snapshot }) => snapshot === copy.snapshot) ?? copy;
   await writeRecord(storage, castle, {
     ...record,
+    // A snapshot that the owner has released, and now restores, is wanted again.
     decision: record.decision === "released" ? undefined : record.decision,
     awaitedBy: [...new Set([...(record.awaitedBy ?? []), claim])],
   });
@@ -33,19 +34,27 @@ export async function endWaiting({ storage, castle }: BackupPlace, claims: reado
   for (const { awaitedBy = [], ...record } of await readRecords(storage, castle)) {
     const others = awaitedBy.filter((claim) => !claims.includes(claim));
     if (others.length === awaitedBy.length) continue;
-    const isNeeded =
-      others.length > 0 ||
-      (record.decision ?? record.lostAt) !== undefined ||
-      (await storage.list()).every(({ name }) => name !== record.backup);
-    await (isNeeded
-      ? writeRecord(storage, castle, { ...record, awaitedBy: others.length > 0 ? others : undefined })
-      : removeRecord(storage, castle, record));
+    if (others.length > 0) await writeRecord(storage, castle, { ...record, awaitedBy: others });
+    else if (await hasOtherPurpose(storage, record)) await writeRecord(storage, castle, record);
+    else await removeRecord(storage, castle, record);
   }
 }
 
+/** The record also holds a decision or a loss, or is all that describes the snapshot now that its backup is deleted. */
+async function hasOtherPurpose(storage: BackupPlace["storage"], record: StoredCopy): Promise<boolean> {
+  if (record.decision !== undefined || record.lostAt !== undefined) return true;
+  return (await storage.list()).every(({ name }) => name !== record.backup);
+}
+
 /**
- * Call this before a backup is stored. A claim's first copy on new hosts is compared with those from the former ones, and
- * awaits their data if it lacks that. Later copies are not: the former backups never expire, or their cluster still runs.
+ * Notices a claim that has moved to other hosts without its data. Call this before a backup is stored.
+ *
+ * For example, photos had 900 files on the former hosts, and its first backup on the new hosts has none. The last full copy
+ * then gets the entry "photos on proxmox:new" in `awaitedBy`, which keeps it and reports the loss. The entry is removed when
+ * a backup has the files again.
+ *
+ * Only the first copy on the new hosts is compared. The former hosts' backups never expire, so a later comparison would
+ * report files that the owner deletes next year.
  */
 export async function awaitFormerCopies(
   place: BackupPlace,
@@ -57,9 +66,11 @@ export async function awaitFormerCopies(
   for (const current of mergeCopies([backup])) {
     const entry = nameMoved(current, writer);
     const earlier = copies.filter((copy) => nameData(copy) === nameData(current));
-    const lacked = earlier.find((copy) => isLackedAt(copy, writer));
-    if (lacked !== undefined && !hasShrunk(current, lacked)) await endWaiting(place, [entry]);
-    if (selectHistory(earlier, current).length > 0) continue;
+    const awaited = earlier.find((copy) => isLackedAt(copy, writer));
+    const hasReturned = awaited !== undefined && !hasShrunk(current, awaited);
+    if (hasReturned) await endWaiting(place, [entry]);
+    const isFirstOnTheseHosts = selectHistory(earlier, current).length === 0;
+    if (!isFirstOnTheseHosts) continue;
     // A lab only rehearses with the backups of real hosts.
     const last = earlier.find(
       ({ origin }) => origin?.cluster === writer.cluster && isLab(origin) === isLab(writer),

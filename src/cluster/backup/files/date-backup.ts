@@ -1,73 +1,139 @@
 import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
 import type { Report } from "../../../support/journal/step.ts";
-import { readRecords, writeRecord } from "./kept-copies.ts";
+import { readRecords, type StoredCopy, writeRecord } from "./kept-copies.ts";
 import { isFromFuture, isMisdated, isMisdatedCopy, selectOrdered, sharesOrder } from "./order.ts";
 import type { Origin } from "./origin.ts";
 import type { BackupPlace } from "./rotated-secrets.ts";
-import { formatOrigin, readBackups, readFileless, storeVerified } from "./stored-backups.ts";
+import {
+  formatOrigin,
+  readBackups,
+  readFileless,
+  type StoredBackup,
+  storeVerified,
+} from "./stored-backups.ts";
 
 const NEVER = new Date(0).toISOString();
 const UNREAD = "The earlier backups cannot be read, so this one may not be dated after them";
 
+export interface BackupDate {
+  readonly taken: Date;
+  /** Call this just before the backup is stored. @returns its `lastUnchecked`, unless a correction has failed */
+  readonly correctDates: (report: Report) => Promise<string | undefined>;
+}
+
+/** What a location has from the hypervisor of a new backup. */
+interface ExistingDates {
+  readonly now: Date;
+  readonly backups: readonly StoredBackup[];
+  /** `backups`, and those of which only the list of volumes is left. */
+  readonly lists: readonly StoredBackup[];
+  /** The snapshots that are kept apart from their backups. */
+  readonly records: readonly StoredCopy[];
+  /** The latest date that is not in the future; 0 if there is none. */
+  readonly latestMs: number;
+  /** The names of the backups that are dated in the future, oldest first. */
+  readonly future: readonly string[];
+  readonly lastUnchecked: string;
+}
+
 /**
- * Returns a date after those of the cluster's backups. If one is dated next year, either its clock was wrong or this one
- * is. In both cases it was taken earlier, so `correctDates` gives it a date just before the new one.
+ * Returns a date after those of the cluster's backups, so that the order of dates is the order of writing.
+ *
+ * For example, A is dated yesterday, and B next year. Either B's clock was wrong or this one is, but B was written first
+ * in both cases. So the new backup is dated today, and `correctDates` dates B one millisecond before it.
  * @param clocks the times of this machine and of a node, either of which may be right
  */
-export async function dateBackup(place: BackupPlace, writer: Origin, ...clocks: readonly number[]) {
-  const late = new Date(Math.max(...clocks));
+export async function dateBackup(
+  place: BackupPlace,
+  writer: Origin,
+  ...clocks: readonly number[]
+): Promise<BackupDate> {
+  // A date is in the future only if both clocks say so.
+  const now = new Date(Math.max(...clocks));
   // One unreadable file must not prevent a backup, which then counts as unchecked.
-  const before = await readDates(place, writer, late).catch(ignoreFailure);
-  const { latest = 0, future = [], lastUnchecked } = before ?? {};
-  // The milliseconds give different names to two backups that start together.
-  const taken = Math.max(Math.min(...clocks), latest + future.length + 1 + (late.getTime() % 1000));
-  /** Call this just before the backup is stored. @returns its `lastUnchecked`, unless a correction has failed */
+  const existing = await readDates(place, writer, now).catch(ignoreFailure);
+  const taken = new Date(Math.max(Math.min(...clocks), findEarliestFreeMs(existing, now)));
   const correctDates = async (report: Report): Promise<string | undefined> => {
-    if (before === undefined) report({ type: "warning", message: UNREAD, hint: "castle backup list" });
-    if (future.length === 0) return lastUnchecked;
-    const message = `${future.at(-1)} was taken before this backup, but is dated after it`;
+    if (existing === undefined) report({ type: "warning", message: UNREAD, hint: "castle backup list" });
+    if (existing === undefined || existing.future.length === 0) return existing?.lastUnchecked;
+    const message = `${existing.future.at(-1)} was taken before this backup, but is dated after it`;
     const hint = "if the new backup's date is wrong, correct this machine's clock, and check network.ntp";
     try {
-      // A loss stays reported only while a backup is dated at or after it.
-      const lostAt = new Date(taken - future.length).toISOString();
-      for (const copy of await readRecords(place.storage, place.castle))
-        if (sharesOrder(copy.origin, writer) && isFromFuture({ taken: copy.lostAt ?? NEVER }, late))
-          await writeRecord(place.storage, place.castle, { ...copy, lostAt });
-      const found = await readDates(place, writer, late);
-      // Oldest first, so that the order is right even if this is interrupted.
-      for (const [index, name] of found.future.entries())
-        await correctDate(place, found, name, new Date(taken - found.future.length + index));
+      await redateFuture(place, writer, existing, taken);
       report({ type: "warning", message, hint });
-      return lastUnchecked;
+      return existing.lastUnchecked;
     } catch (error) {
       if (!isFailure(error)) throw error;
       report({ type: "warning", message: `${message}, and cannot be corrected: ${error.message}`, hint });
       return undefined;
     }
   };
-  return { taken: new Date(taken), correctDates };
+  return { taken, correctDates };
 }
 
-/** `future` has names, oldest first: also those of backups of which only a list or kept snapshots are left. */
-async function readDates({ storage, castle }: BackupPlace, writer: Origin, now: Date) {
+/**
+ * It matters if the latest backup is dated a few minutes ahead of the clock. With the latest at 10:00:00.000, and two
+ * backups from next year, those need .001 and .002, so the new one gets at least .003.
+ */
+function findEarliestFreeMs(existing: ExistingDates | undefined, now: Date): number {
+  const { latestMs = 0, future = [] } = existing ?? {};
+  // Two backups that start together would otherwise compute the same date, and so the same name.
+  const spreadMs = now.getTime() % 1000;
+  return latestMs + future.length + 1 + spreadMs;
+}
+
+async function readDates(
+  { storage, castle }: BackupPlace,
+  writer: Origin,
+  now: Date,
+): Promise<ExistingDates> {
   const isRelated = ({ origin }: { readonly origin?: Origin | undefined }) => sharesOrder(origin, writer);
   const backups = (await readBackups(storage, castle, 0)).filter(isRelated);
   const lists = [...backups, ...(await readFileless(storage, castle)).filter(isRelated)];
   const records = (await readRecords(storage, castle)).filter(isRelated);
+  // A backup's own date counts, if more than a kept snapshot is left of it.
   const dates = new Map(records.map(({ backup, taken }) => [backup, new Date(taken)]));
   for (const { name, taken } of lists) dates.set(name, taken);
-  const sorted = [...dates].toSorted(([, one], [, other]) => one.getTime() - other.getTime());
-  const future = sorted.flatMap(([name, taken]) => (isFromFuture({ taken }, now) ? name : []));
+  const oldestFirst = [...dates]
+    .map(([name, taken]) => ({ name, taken }))
+    .toSorted((one, other) => one.taken.getTime() - other.taken.getTime());
   const unchecked = backups.find((one) => one.origin?.lastUnchecked === undefined && !isFromFuture(one, now));
-  const latest = sorted[sorted.length - future.length - 1]?.[1].getTime() ?? 0;
-  const lastUnchecked = unchecked?.taken.toISOString() ?? NEVER;
-  return { backups, lists, records, latest, future, now, lastUnchecked };
+  return {
+    now,
+    backups,
+    lists,
+    records,
+    latestMs: oldestFirst.findLast((one) => !isFromFuture(one, now))?.taken.getTime() ?? 0,
+    future: oldestFirst.filter((one) => isFromFuture(one, now)).map(({ name }) => name),
+    lastUnchecked: unchecked?.taken.toISOString() ?? NEVER,
+  };
 }
 
-/** If its place among the earlier backups is unknown, it is also marked. */
-async function correctDate(
+/** Gives the backups from the future the milliseconds just before `taken`, in their order. */
+async function redateFuture(
+  place: BackupPlace,
+  writer: Origin,
+  { future, now }: ExistingDates,
+  taken: Date,
+): Promise<void> {
+  const { storage, castle } = place;
+  const before = (count: number) => new Date(taken.getTime() - count);
+  // A loss is reported only while a backup is dated at or after it, so a loss of next year moves with its backup.
+  const lostAt = before(future.length).toISOString();
+  for (const copy of await readRecords(storage, castle))
+    if (sharesOrder(copy.origin, writer) && isFromFuture({ taken: copy.lostAt ?? NEVER }, now))
+      await writeRecord(storage, castle, { ...copy, lostAt });
+  // The snapshots may have taken hours since the dates were read.
+  const current = await readDates(place, writer, now);
+  // Oldest first, so that the order is right even if this is interrupted.
+  for (const [index, name] of current.future.entries())
+    await redate(place, current, name, before(current.future.length - index));
+}
+
+/** The new date would put a misdated backup after all others, so that one is also marked with `isMisdated`. */
+async function redate(
   { storage, castle }: BackupPlace,
-  { backups, lists, records, now }: Awaited<ReturnType<typeof readDates>>,
+  { backups, lists, records, now }: ExistingDates,
   name: string,
   date: Date,
 ): Promise<void> {

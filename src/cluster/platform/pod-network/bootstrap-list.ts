@@ -43,56 +43,99 @@ type PlanRun = Pick<CastleRun, "castle" | "signal">;
 const nameRelease = ({ namespace, release }: BootstrapChart) => `release ${namespace}/${release}`;
 const nameObject = (object: BootstrapManifest) => `${object.apiVersion} ${objectName(object)}`;
 
+/** What the cluster has of an object or a release. */
+interface Presence {
+  readonly exists: boolean;
+  /** Flux, Argo CD, or the owner's own `helm upgrade` has taken it over. */
+  readonly isTakenOver: boolean;
+}
+
 /**
- * An object or release is due if it is new in castle.yaml and absent from the cluster, or if it has changed there
- * while the cluster still has castle's. One that was deleted from the cluster stays deleted.
+ * Finds what `up` must apply. Only an object or release that is new or has changed in castle.yaml is looked at:
+ *
+ * - If the cluster lacks it, or has castle's own, it is applied.
+ * - If someone else has installed it, or has taken it over, it is recorded as "found" and left alone.
+ *
+ * So a chart that the owner has uninstalled stays uninstalled, until its entry in castle.yaml changes.
  */
 export async function planBootstrapList({ castle, signal }: PlanRun, api: KubernetesApi): Promise<ListPlan> {
-  const secret = await find(api, Secrets, { ...RECORD, signal });
-  const saved = parseJson((secret && decodeSecret(secret)["items"]) ?? "");
-  const last = z.record(z.string(), itemShape).safeParse(saved).data ?? {};
-  const record: Installed = {};
-  const isOpen = (name: string, content: unknown) => {
-    const before = last[name];
-    const isDone = before !== undefined && before.state !== "pending" && before.hash === hash(content);
-    if (isDone) record[name] = before;
-    return !isDone;
-  };
-  const decide = (name: string, content: unknown, exists: boolean, isTaken: boolean) => {
-    const isDue = !exists || (!isTaken && (last[name]?.state ?? "found") !== "found");
-    record[name] = { hash: hash(content), state: isDue ? "pending" : "found" };
-    return isDue;
-  };
-  const isChartDue = async (chart: BootstrapChart) => {
-    const name = nameRelease(chart);
-    if (!isOpen(name, chart)) return false;
-    const [workloads, revision] = await Promise.all([
-      listWorkloads(api, chart, signal),
-      readRevision(api, chart, signal),
-    ]);
-    const isUpgraded = last[name]?.state === "applied" && last[name].revision !== revision?.version;
-    const exists = revision !== undefined || workloads.length > 0;
-    return decide(name, chart, exists, isUpgraded || findManager(workloads) !== undefined);
-  };
   const entries = castle.bootstrap ?? [];
-  const objects = entries.flatMap(({ manifests }) => manifests);
-  // A later entry may override an object of an earlier one.
-  const versions = groupBy(objects, nameObject);
-  const open = Object.entries(versions).flatMap(([name, all]) => (isOpen(name, all) ? all.slice(-1) : []));
-  const found = await readObjects(api, open, signal);
-  for (const [index, name] of open.map(nameObject).entries()) {
-    const isTaken = findManager([found[index]], { helm: true }) !== undefined;
-    decide(name, versions[name], found[index] !== undefined, isTaken);
-  }
-  const due = await pMap(
-    entries,
-    async ({ manifests, chart }) => ({
-      manifests: manifests.filter((one) => record[nameObject(one)]?.state === "pending"),
-      chart: chart && (await isChartDue(chart)) ? chart : undefined,
-    }),
+  const last = await readRecord(api, signal);
+  const objects = await planObjects(api, entries, last, signal);
+  const charts = await pMap(
+    entries.flatMap(({ chart }) => chart ?? []),
+    async (chart) =>
+      [nameRelease(chart), await planChart(api, chart, last[nameRelease(chart)], signal)] as const,
     { concurrency: PARALLEL_CALLS },
   );
+  const record = { ...objects, ...Object.fromEntries(charts) };
+  const isDue = (name: string) => record[name]?.state === "pending";
+  const due = entries.map(({ manifests, chart }) => ({
+    manifests: manifests.filter((object) => isDue(nameObject(object))),
+    chart: chart && isDue(nameRelease(chart)) ? chart : undefined,
+  }));
   return { due, record };
+}
+
+async function readRecord(api: KubernetesApi, signal: AbortSignal): Promise<Installed> {
+  const secret = await find(api, Secrets, { ...RECORD, signal });
+  const saved = parseJson((secret && decodeSecret(secret)["items"]) ?? "");
+  return z.record(z.string(), itemShape).safeParse(saved).data ?? {};
+}
+
+async function planObjects(
+  api: KubernetesApi,
+  entries: readonly Bootstrap[],
+  last: Installed,
+  signal: AbortSignal,
+): Promise<Installed> {
+  // A later entry may override an object of an earlier one, so the hash covers all versions of it.
+  const versions = groupBy(
+    entries.flatMap(({ manifests }) => manifests),
+    nameObject,
+  );
+  const record: Installed = {};
+  const changed: BootstrapManifest[] = [];
+  for (const [name, all] of Object.entries(versions)) {
+    const before = last[name];
+    if (before !== undefined && isSettled(before, all)) record[name] = before;
+    else changed.push(...all.slice(-1));
+  }
+  const found = await readObjects(api, changed, signal);
+  for (const [index, name] of changed.map(nameObject).entries()) {
+    const isTakenOver = findManager([found[index]], { helm: true }) !== undefined;
+    record[name] = decide(last[name], versions[name], { exists: found[index] !== undefined, isTakenOver });
+  }
+  return record;
+}
+
+async function planChart(
+  api: KubernetesApi,
+  chart: BootstrapChart,
+  before: Item | undefined,
+  signal: AbortSignal,
+): Promise<Item> {
+  if (before !== undefined && isSettled(before, chart)) return before;
+  const [workloads, revision] = await Promise.all([
+    listWorkloads(api, chart, signal),
+    readRevision(api, chart, signal),
+  ]);
+  // For example, castle has left revision 2, and Helm now has revision 3.
+  const isUpgraded = before?.state === "applied" && before.revision !== revision?.version;
+  return decide(before, chart, {
+    exists: revision !== undefined || workloads.length > 0,
+    isTakenOver: isUpgraded || findManager(workloads) !== undefined,
+  });
+}
+
+/** An earlier run has finished with this very content. */
+function isSettled({ state, hash: recorded }: Item, content: unknown): boolean {
+  return state !== "pending" && recorded === hash(content);
+}
+
+function decide(before: Item | undefined, content: unknown, { exists, isTakenOver }: Presence): Item {
+  const isOwn = before !== undefined && before.state !== "found" && !isTakenOver;
+  return { hash: hash(content), state: !exists || isOwn ? "pending" : "found" };
 }
 
 /** Also those of the same application from plain manifests, or from Argo CD, which leaves no Helm release. */
