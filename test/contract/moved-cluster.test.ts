@@ -13,7 +13,7 @@ import {
   VolumeAttachments,
 } from "../../src/clients/kubernetes/model/storage.ts";
 import { moveRecovery, moveVolume } from "../../src/cluster/backup/restore/move-volume.ts";
-import type { RecoverySession } from "../../src/cluster/backup/restore/recover-group.ts";
+import type { RecoverySession } from "../../src/cluster/backup/restore/recovery-session.ts";
 import { readDefinitions } from "../../src/cluster/backup/volumes/claims/definitions.ts";
 import { toRecoveryHold } from "../../src/cluster/backup/volumes/holds.ts";
 import { endFormerElections } from "../../src/cluster/backup/volumes/paused-workloads.ts";

@@ -10,7 +10,7 @@ import type { Copy } from "../volumes/claims/volume-content.ts";
 import type { RecoveryHold } from "../volumes/holds.ts";
 import { DISK_PATH, formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import { runInMover } from "../../volumes/mover.ts";
-import type { RecoverySession } from "./recover-group.ts";
+import type { RecoverySession } from "./recovery-session.ts";
 
 /** Without its disk, the folder would look empty, and the disk would later hide the restored data. */
 export async function createFolder(

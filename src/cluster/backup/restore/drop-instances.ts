@@ -11,7 +11,7 @@ import { INSTANCE } from "../volumes/claims/base-backup.ts";
 import { dropClaim, reserveVolume } from "../volumes/claims/definitions.ts";
 import { readLabel } from "../volumes/holds.ts";
 import { stopPods, type VolumeAccess } from "../volumes/stop-workloads.ts";
-import type { Member } from "./recover-group.ts";
+import type { Member } from "./recovery-session.ts";
 
 interface Reader {
   readonly api: Api;

@@ -2,26 +2,19 @@ import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { listWorkloadNodes } from "../../../spec/workload-nodes.ts";
 import { CLAIM_ROLE } from "../volumes/claims/base-backup.ts";
 import { reserveTimeline } from "../volumes/claims/new-timeline.ts";
-import { type Copy, writeContent } from "../volumes/claims/volume-content.ts";
+import type { Copy } from "../volumes/claims/volume-content.ts";
 import { readTimeline } from "../volumes/claims/wal-archive.ts";
 import { updateRecovery } from "../volumes/holds.ts";
 import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import { isUnpinned } from "../../volumes/locations.ts";
 import { isSameClaim } from "../../volumes/names.ts";
-import { parseHeldClaim, type VolumeRestore } from "./place-volumes.ts";
+import { createClaimTarget } from "./claim-target.ts";
+import { runRestoreSequence } from "./restore-sequence.ts";
+import { parseHeldClaim } from "./place-volumes.ts";
 import { findDatabase } from "../volumes/selection.ts";
 import { stopPods } from "../volumes/stop-workloads.ts";
-import { assertRestorePlanned, findRestore } from "../../infrastructure/effects.ts";
-import type { Member, RecoverySession } from "./recover-group.ts";
-
-export interface FillSession extends RecoverySession {
-  /** Each is added as soon as it is known, so that a retry does not take restored data for data that has survived. */
-  readonly results: VolumeRestore[];
-  /** The claims that are recovered together. */
-  readonly group: readonly string[];
-  /** The node of one of them, for a folder whose own node is unknown. */
-  readonly node: string | undefined;
-}
+import { findRestore } from "../../infrastructure/effects.ts";
+import type { Member, RecoverySession, FillSession } from "./recovery-session.ts";
 
 /** Restores each claim that has no data, or that the user has asked to overwrite. */
 export async function fillMembers(session: FillSession, members: readonly Member[]): Promise<void> {
@@ -48,9 +41,7 @@ export function warnOfEmpty({ report }: RecoverySession, name: string): void {
 export async function fill(session: FillSession, member: Member, copy: Copy): Promise<void> {
   const { api, effects = [], signal } = session;
   const { claim, mounted, hasData, recovery } = member;
-  assertRestorePlanned(session, { claim: formatClaim(claim), snapshot: copy.snapshot, hasData });
   const inner = member.nested.filter((one) => session.group.includes(one.claim));
-  await stopPods(session, [claim, ...inner.map(parseHeldClaim)]);
   const nested = member.nested.map((one) => ({
     ...one,
     isRestored: session.group.includes(one.claim) && findRestore(effects, one.claim) !== undefined,
@@ -64,8 +55,18 @@ export async function fill(session: FillSession, member: Member, copy: Copy): Pr
         signal,
       );
   };
-  const timeline = await chooseTimeline(session, member, copy);
-  await writeContent(session, mounted, { copy, nested, onSwap, timeline });
+  const write = {
+    copy,
+    hasData,
+    nested,
+    onSwap,
+    chooseTimeline: () => chooseTimeline(session, member, copy),
+  };
+  await runRestoreSequence(session, {
+    targets: [createClaimTarget(session, mounted, write)],
+    // The claims have their holds already, and `recoverGroup` releases those together.
+    hold: (work) => stopPods(session, [claim, ...inner.map(parseHeldClaim)]).then(work),
+  });
   session.results.push({
     claim,
     node: mounted.node,

@@ -19,7 +19,7 @@ import type { SavedClaim } from "../files/contents.ts";
 import { ignoreInFlux } from "../volumes/claims/data-sources.ts";
 import { renewDefinition } from "../volumes/claims/definitions.ts";
 import type { Recovery, RecoveryHold } from "../volumes/holds.ts";
-import type { RecoverySession } from "./recover-group.ts";
+import type { RecoverySession } from "./recovery-session.ts";
 
 /** The hold of a claim that gets another node or class. A folder keeps its path, so that a repeated restore finds it. */
 export function moveRecovery(

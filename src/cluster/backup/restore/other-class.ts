@@ -5,7 +5,7 @@ import type { SavedClaim } from "../files/contents.ts";
 import { nameSaved, retainVolume } from "../volumes/claims/definitions.ts";
 import type { Mounted } from "../volumes/claims/mounts.ts";
 import type { Recovery } from "../volumes/holds.ts";
-import type { RecoverySession } from "./recover-group.ts";
+import type { RecoverySession } from "./recovery-session.ts";
 
 /** The provisioners that refuse a filesystem for several nodes. */
 const FOR_ONE_NODE = /local-path|openebs\.io\/local|proxmox|\brbd\b/;

@@ -4,7 +4,7 @@ import type { Api } from "../../../clients/kubernetes/model/read.ts";
 import { tryPoll } from "../../../support/poll.ts";
 import { RECOVERY_GUIDE, RESTORE_FROM, readRecovery } from "../volumes/claims/wal-archive.ts";
 import { type Claim, formatClaim } from "../../../manifests/platform/storage/layout.ts";
-import type { RecoverySession } from "./recover-group.ts";
+import type { RecoverySession } from "./recovery-session.ts";
 
 interface LostDatabase {
   readonly cluster: Claim;

@@ -11,9 +11,9 @@ import { type RecoveryHold, readLabel } from "../volumes/holds.ts";
 import { type Claim, formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import { parseHeldClaim } from "./place-volumes.ts";
 import { deleteJobs, dropInstances } from "./drop-instances.ts";
-import { type FillSession, fill, fillMembers, warnOfEmpty } from "./fill-claims.ts";
+import type { FillSession, Member, RecoverySession } from "./recovery-session.ts";
+import { fill, fillMembers, warnOfEmpty } from "./fill-claims.ts";
 import { awaitOwnRecovery } from "./own-recovery.ts";
-import type { Member, RecoverySession } from "./recover-group.ts";
 
 interface DatabaseClaims {
   readonly holds: readonly RecoveryHold[];

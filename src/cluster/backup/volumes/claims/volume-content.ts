@@ -1,18 +1,8 @@
-import { addRemark, describeRestoredConsistency } from "../../files/consistency.ts";
 import type { StoredCopy } from "../../files/copies.ts";
-import { CastleError } from "../../../../support/errors/castle-error.ts";
-import { ignoreFailure, isFailure } from "../../../../support/errors/failure.ts";
-import { runStep } from "../../../../support/journal/step.ts";
-import { formatBytes } from "../../../../support/format.ts";
-import { formatClaim, volumePath } from "../../../../manifests/platform/storage/layout.ts";
 import type { VolumeRepository } from "../repository.ts";
-import { escapePattern, runRestic } from "../restic.ts";
-import { parseHeldClaim } from "../../restore/place-volumes.ts";
-import { buildRestoreArguments } from "../../restore/open-repository.ts";
 import { isFileShare } from "../selection.ts";
 import type { VolumeAccess } from "../stop-workloads.ts";
-import { asUser, findShareUser, type Mounted, runOnVolume, whileResponding } from "./mounts.ts";
-import { buildNewTimeline } from "./new-timeline.ts";
+import { asUser, findShareUser, type Mounted, runOnVolume } from "./mounts.ts";
 import { listNestedFolders, type NestedFolder } from "./overlap.ts";
 
 /** The entries of a volume's top folder that are not the application's. */
@@ -96,7 +86,19 @@ if [ -L pgdata/pg_wal ]; then echo wal; fi
 if [ -e pgdata/standby.signal ]; then echo standby; fi
 if [ -e pgdata/recovery.signal ]; then echo recovering; fi`;
 
-export type Content = Awaited<ReturnType<typeof inspectContent>>;
+export interface Content {
+  /** It has files. Empty folders do not count, because mounting another claim may create them. */
+  readonly hasData: boolean;
+  /** It has files or folders. */
+  readonly hasEntries: boolean;
+  /** It has the file that a clone of PostgreSQL gets last. */
+  readonly isDatabase: boolean;
+  /** For PostgreSQL: its write-ahead log is on another volume. */
+  readonly needsWal: boolean;
+  readonly isStandby: boolean;
+  /** For PostgreSQL: it has been restored, and begins a new timeline when it starts. */
+  readonly isRecovering: boolean;
+}
 
 /**
  * In a writable volume, this first completes or removes what an interrupted restore has left.
@@ -106,7 +108,7 @@ export async function inspectContent(
   access: VolumeAccess,
   mounted: Mounted,
   nested: readonly NestedFolder[] = [],
-) {
+): Promise<Content> {
   const found = await runOnVolume(
     access,
     mounted,
@@ -114,16 +116,11 @@ export async function inspectContent(
     nested.map(({ folder }) => folder),
   );
   return {
-    /** It has files. Empty folders do not count, because mounting another claim may create them. */
     hasData: found.includes("data"),
-    /** It has files or folders. */
     hasEntries: found.includes("entries"),
-    /** It has the file that a clone of PostgreSQL gets last. */
     isDatabase: found.includes("control"),
-    /** For PostgreSQL: its write-ahead log is on another volume. */
     needsWal: found.includes("wal"),
     isStandby: found.includes("standby"),
-    /** For PostgreSQL: it has been restored, and begins a new timeline when it starts. */
     isRecovering: found.includes("recovering"),
   };
 }
@@ -164,9 +161,6 @@ export interface Copy extends StoredCopy {
   readonly foreignOrigin?: string | undefined;
 }
 
-const PREPARE_DATABASE = `mkdir -p ".castle-incoming/$1/pgdata"; chmod $(stat -c %a .) ".castle-incoming/$1"`;
-const FINISH_DATABASE = `chown -R "$2" ".castle-incoming/$1"; chmod 700 ".castle-incoming/$1/pgdata"`;
-
 /**
  * Takes pairs of a folder and whether it is restored next, outermost first, and prints those that stay. Any other folder
  * gets the outer claim's copy, if it has no files and can be moved.
@@ -185,72 +179,3 @@ while [ $# != 0 ]; do
   done
 done
 cat ${NESTED}`;
-
-interface Write {
-  readonly copy: Copy;
-  /** These folders stay as they are. One that `isRestored` gets its own claim's copy afterward. */
-  readonly nested: readonly (NestedFolder & { readonly isRestored: boolean })[];
-  /** Is called before the old content is touched. */
-  readonly onSwap: () => Promise<void>;
-  /** Set for a claim of a CloudNativePG cluster: the timeline that it begins, unless its archive has that. */
-  readonly timeline?: number | undefined;
-}
-
-/** Replaces the volume's content with the copy. The old content stays until the new one is complete. */
-export async function writeContent(
-  access: VolumeAccess,
-  mounted: Mounted,
-  { copy, nested, onSwap, timeline }: Write,
-): Promise<void> {
-  const { api, report } = access;
-  const { node, via, claim } = mounted;
-  const { repository, source, snapshot } = copy;
-  const original = parseHeldClaim(copy);
-  const isDatabase = source?.method === "base-backup";
-  const change = (script: string) =>
-    runOnVolume(access, mounted, PRELUDE + script, [original.name, source?.user ?? ""]);
-  const incoming = `${via.bind.target}/.castle-incoming`;
-  // restic removes the attributes that a snapshot lacks, which NFS refuses for its own.
-  const excluded = source?.user === undefined ? ["--exclude-xattr=system.nfs4_*"] : [];
-  const folders = nested.flatMap(({ folder, isRestored }) => [folder, String(isRestored)]);
-  const listKept = async () =>
-    folders.length === 0 ? "" : runOnVolume(access, mounted, PRELUDE + LIST_NESTED, folders);
-  // Their copies would only be discarded.
-  for (const folder of (await listKept()).split("\n").filter(Boolean))
-    excluded.push(`--exclude=/${original.name}${escapePattern(folder.slice(1))}`);
-  const transfer = isDatabase
-    ? {
-        args: ["dump", "--no-lock", snapshot, `${volumePath(original)}/${BASE_BACKUP}`],
-        unpackTo: `${incoming}/${original.name}/pgdata`,
-      }
-    : { args: [...buildRestoreArguments(copy, incoming), ...excluded] };
-  const id = `volume-restore-${formatClaim(claim)}`;
-  const onProgress = (done: number, total: number) =>
-    report({ type: "progress", id, message: `${formatBytes(done)} of ${formatBytes(total)}` });
-  await runStep(report, { id, title: `${formatClaim(claim)} written on ${node}` }, async () => {
-    if (isDatabase) await change(PREPARE_DATABASE);
-    await whileResponding(access, mounted, (signal) =>
-      runRestic(api, { ...transfer, repository, node, via, onProgress, signal }),
-    ).catch(async (error: unknown) => {
-      if (!isFailure(error) || error.code === "volume/unreachable") throw error;
-      await change("settle").catch(ignoreFailure);
-      if (error.code !== "command/disk-full") throw error;
-      throw new CastleError("volume/disk-full", {
-        message: `Its volume has no room for the backup (${formatBytes(copy.bytes)}) next to its current data`,
-        hint: `enlarge the claim, or restore into a new volume: castle volumes restore ${copy.claim} --class CLASS`,
-      });
-    });
-    // A pod may have written to a nested folder during the transfer.
-    await listKept();
-    await onSwap();
-    const steps = [
-      isDatabase && FINISH_DATABASE,
-      timeline !== undefined && `data=".castle-incoming/$1/pgdata"\n${buildNewTimeline(timeline)}`,
-      'sync -f .; mv ".castle-incoming/$1" .castle-complete; settle',
-    ];
-    await change(steps.filter(Boolean).join("\n"));
-    return {
-      detail: addRemark(`${formatBytes(copy.bytes)} from ${copy.taken}`, describeRestoredConsistency(copy)),
-    };
-  });
-}
