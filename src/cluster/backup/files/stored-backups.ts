@@ -1,3 +1,4 @@
+import pMap from "p-map";
 import { z } from "zod";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { type BackupVolumes, saveShape, volumesShape } from "./contents.ts";
@@ -5,7 +6,6 @@ import { originFileName, parseBackupName, proofFileName, volumesFileName } from 
 import { readListed } from "../../../clients/storage/listed-files.ts";
 import type { BackupStorage, StoredFile } from "../../../clients/storage/storage.ts";
 import { parseJson } from "../../../support/json.ts";
-import { mapLimit } from "../../../support/map-limit.ts";
 import { sortByDate } from "./order.ts";
 import { isSameOrigin, originShape } from "./origin.ts";
 
@@ -204,9 +204,11 @@ async function describeBackups(
   backups: readonly StoredBackup[],
   detailed: number,
 ): Promise<readonly StoredBackup[]> {
-  const dated = sortByDate(await mapLimit(backups, PARALLEL_READS, addOrigin));
-  return mapLimit([...dated.entries()], PARALLEL_READS, async ([index, backup]) =>
-    addProof(index < detailed ? await addVolumes(backup) : backup),
+  const dated = sortByDate(await pMap(backups, addOrigin, { concurrency: PARALLEL_READS }));
+  return pMap(
+    [...dated.entries()],
+    async ([index, backup]) => addProof(index < detailed ? await addVolumes(backup) : backup),
+    { concurrency: PARALLEL_READS },
   );
 }
 
