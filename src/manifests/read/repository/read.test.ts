@@ -193,6 +193,11 @@ describe("what cannot be read is reported", () => {
   test.each([
     ["tabs", "kind: Service\n\tmetadata: {}", "repo/a.yaml:2 cannot be read"],
     ["bytes that are no text", Buffer.from([0x6b, 0xff, 0x80, 0x80]), "repo/a.yaml:1 cannot be read"],
+    [
+      "UTF-16 without a byte order mark",
+      Buffer.from(app("films", "metrics"), "utf16le"),
+      "repo/a.yaml:1 cannot be read",
+    ],
   ])("%s", async (_, content, place) => {
     expect((await read({ "a.yaml": content })).unread).toEqual([expect.stringContaining(place)]);
   });

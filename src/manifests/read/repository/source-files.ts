@@ -198,6 +198,8 @@ export class SourceFiles {
   #readYaml(file: string, reader: YamlReader): YamlFile {
     try {
       const text = this.text(file);
+      // YAML forbids them, but the parser would read the file as one string, which is no manifest.
+      if (text.includes("\0")) throw new Error("it has zero bytes; save it as UTF-8");
       if (reader === "kubectl" && isReadAlike(text)) return this.yaml(file);
       const read = this.#parsed?.get(reader + text) ?? readDocuments(text, 1, reader);
       this.#parsed?.set(reader + text, read);
