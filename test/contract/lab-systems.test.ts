@@ -160,7 +160,7 @@ describe("a rollback", () => {
   });
 });
 
-it("a daemon of an older castle version is reported with a fix", async () => {
+it("a daemon of another build is reported with a fix", async () => {
   const socket = join(daemon.folders.states, "old.sock");
   const old = createServer((_, response) => {
     response.writeHead(404);
@@ -171,7 +171,7 @@ it("a daemon of an older castle version is reported with a fix", async () => {
     labControl({ lab: "t-old", socket }).call("install", { vmid: VMID, version: "v1.12.6" }),
   ).rejects.toMatchObject({
     code: "lab/refused",
-    message: expect.stringContaining("started by an older castle"),
+    message: expect.stringContaining("started by another build of castle"),
     hint: expect.stringContaining("castle up"),
   });
   old.close();

@@ -102,7 +102,7 @@ export function infisicalStore(settings: InfisicalSettings): SecretStore {
       throw unexpectedAnswerError(place, "the stored value differs from the one that was sent");
     entries.set(name, { value, comment: change.secretComment ?? known?.comment, kept: stored.updatedAt });
     if (change.secretValue !== value) {
-      const message = `${name} is stored encoded, because Infisical trims white space. castle 0.5.0 and other programs would use the encoded text`;
+      const message = `${name} is stored encoded, because Infisical trims white space. Other programs would use the encoded text`;
       const hint = "update castle on every computer, or remove the white space from both ends of the value";
       settings.report?.({ type: "warning", message, hint });
     }

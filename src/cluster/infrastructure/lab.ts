@@ -68,12 +68,7 @@ export function createLabInfrastructure(
       return present ? (mac ?? "a machine without a known MAC") : undefined;
     },
     announce: async (names) => {
-      await control.call("hosts", { records: { ...names } }).catch((error: unknown) => {
-        if (!(error instanceof CastleError) || error.code !== "lan/name-invalid") throw error;
-        // A lab started by an older castle release does not support wildcards.
-        const single = Object.entries(names).filter(([name]) => !name.startsWith("*."));
-        return control.call("hosts", { records: Object.fromEntries(single) });
-      });
+      await control.call("hosts", { records: { ...names } });
     },
     platform: async () => startLabPlatform(castle, lab, await platform?.()),
     siteUrls: async (sites, ingress) => {

@@ -25,15 +25,8 @@ export async function loadArchive(
   const folders = await resolveLabFolders(context, file);
   const { lab } = folders;
   assertRoot(context);
-  const settings = await readSettings(folders);
-  if (settings?.uplink === undefined) {
-    throw settings === undefined
-      ? new CastleError("lab/not-running", { message: `Lab ${lab} does not exist`, hint: "castle up" })
-      : new CastleError("lab/refused", {
-          message: `Lab ${lab} was started by an older version of castle, which cannot load images`,
-          hint: "castle up starts a new daemon; the machines keep running",
-        });
-  }
+  if ((await readSettings(folders))?.uplink === undefined)
+    throw new CastleError("lab/not-running", { message: `Lab ${lab} is not set up`, hint: "castle up" });
   if (archive === "-" && stdin.isTTY === true) {
     throw new CastleError("command/usage", {
       message: "standard input is a terminal",

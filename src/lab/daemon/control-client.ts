@@ -29,8 +29,9 @@ export function labControl({ lab, socket, timeout = 120_000 }: LabControlOptions
       const answer: unknown = JSON.parse(content);
       if (status === 200) return operationShapes[operation].answer.parse(answer);
       if (status !== 404) throw deserializeError(answer, "lab/refused");
+      // `ensureLab` replaces a daemon of another build. Only commands that leave the daemon alone get here.
       throw new CastleError("lab/refused", {
-        message: `The daemon of lab ${lab} was started by an older castle, which does not support the operation ${operation}`,
+        message: `The daemon of lab ${lab} was started by another build of castle, which does not support the operation ${operation}`,
         hint: "castle up starts a new daemon; the machines keep running",
       });
     },

@@ -49,7 +49,7 @@ export const showLab = createCommand(async (context, { file }: FileFlags & Outpu
       `  network ${network.cidr} behind ${network.gateway}, hosts ${hosts.join(", ")}`,
       `  machine memory: ${formatBytes(memory)}`,
       ...(uplink === undefined
-        ? ["  internet: false, because an older version of castle started the lab; castle up turns it on"]
+        ? []
         : [
             `  internet: ${uplink.internet}${uplink.upstreams === "" ? "" : `, with CASTLE_LAB_UPSTREAMS=${uplink.upstreams}`}`,
             `  image cache of all labs: ${formatBytes(uplink.cacheBytes)} in ${uplink.cache} (safe to delete)`,

@@ -209,12 +209,6 @@ async function rotateLabServer(
   });
   const old = await readGitAccess(run, { ...endpoints, login: { ...login, token: new Secret(labToken) } });
   const next = await readGitAccess(run, await infrastructure.platform());
-  if (next.secret?.["password"] === labToken) {
-    throw new CastleError("lan/service-failed", {
-      message: "The lab cannot replace its Git token, because an earlier version of castle has started it",
-      hint: "restart it with castle lab down --keep-disks and castle lab up, then run the command again",
-    });
-  }
   const { notes } = await switchFlux(git, [old, await readGitAccess(run, endpoints)], next);
   await runPhase(report, "old-key", "Old token removed", async () =>
     infrastructure.lab?.call("services", { gitToken: "drop" }),
