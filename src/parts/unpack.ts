@@ -22,9 +22,8 @@ export async function readArchivedFile(archive: string, path: string): Promise<U
   if (archive.endsWith(".zip")) return unzipSync(bytes, { filter: ({ name }) => name === path })[path];
   const isGzip = bytes[0] === 0x1f && bytes[1] === 0x8b;
   const tar = isGzip ? await promisify(gunzip)(bytes, { maxOutputLength: MAX_UNPACKED_BYTES }) : bytes;
-  for (const file of listTarFiles(tar))
-    if (normalize(file.path) === path && !file.isCutShort) return file.content;
-  return undefined;
+  const files = await listTarFiles(tar, (name) => normalize(name) === path).catch(() => []);
+  return files.find(({ isCutShort }) => !isCutShort)?.content;
 }
 
 /** Expanding a package installs nothing and runs none of its scripts. */

@@ -26,10 +26,10 @@ test.each([
   ["values that never had an effect", { c: 1, d: 1, e: true, f: "x", g: [1] }, ".Values.new", "", []],
 ])("%s", async (...[, values, expression, defaults, expected]) => {
   const { charts, describe } = openCharts();
-  const before = describe(create(".Values.old.x", "old: {x: 1}"), { values });
-  expect(await charts.findIgnoredValues(before, describe(create(expression, defaults), { values }))).toEqual(
-    expected,
-  );
+  const before = await describe(create(".Values.old.x", "old: {x: 1}"), { values });
+  expect(
+    await charts.findIgnoredValues(before, await describe(create(expression, defaults), { values })),
+  ).toEqual(expected);
 });
 
 test.each([{ on: false }, {}])(
@@ -37,13 +37,13 @@ test.each([{ on: false }, {}])(
   async (change) => {
     const { charts, describe } = openCharts();
     const expression = "and .Values.on .Values.host";
-    const before = describe(create(expression, ""), { values: { on: true, host: "blog" } });
+    const before = await describe(create(expression, ""), { values: { on: true, host: "blog" } });
     const files = {
       ...create(expression, "b: 1"),
       "charts/app/Chart.yaml": createChartFile("app", { version: "2.0.0" }),
     };
     expect(
-      await charts.findIgnoredValues(before, describe(files, { values: { ...change, host: "blog" } })),
+      await charts.findIgnoredValues(before, await describe(files, { values: { ...change, host: "blog" } })),
     ).toEqual([]);
   },
 );
@@ -54,8 +54,8 @@ test.each([
   [".Values.db", "db", []],
 ])("the chart reads %s, and the commit moves the value to %s", async (expression, key, expected) => {
   const { charts, describe } = openCharts();
-  const before = describe(create(".Values.url", ""), { values: { url: "data" } });
-  const after = describe(create(expression, ""), { values: { [key]: "data" } });
+  const before = await describe(create(".Values.url", ""), { values: { url: "data" } });
+  const after = await describe(create(expression, ""), { values: { [key]: "data" } });
   expect(await charts.findIgnoredValues(before, after)).toEqual(expected);
 });
 
@@ -68,5 +68,7 @@ test("finds a wrapper chart's value that its dependency ignores", async () => {
     "values.yaml": "lib: {old: data, b: 2}",
   });
   const wrap = (expression: string) => describe({ ...wrapper, ...create(expression, "", "lib") });
-  expect(await charts.findIgnoredValues(wrap(".Values.old"), wrap(".Values.new"))).toEqual(["lib.old"]);
+  expect(await charts.findIgnoredValues(await wrap(".Values.old"), await wrap(".Values.new"))).toEqual([
+    "lib.old",
+  ]);
 });

@@ -50,7 +50,7 @@ test("merges values in Flux's order", async () => {
     { kind: "ConfigMap", name: "absent", optional: true },
     { kind: "Secret", name: "s", valuesKey: "k", targetPath: String.raw`d.e\.f[0]` },
   ];
-  const release = describe(
+  const release = await describe(
     files,
     { ...selectChart({ valuesFiles: ["own.yaml"] }), valuesFrom, values: { c: "inline" } },
     [
@@ -80,7 +80,7 @@ test("merges values in Argo CD's order", async () => {
     ],
   };
   const application = { body: createObject("Application", "blog", {}), file: "", line: 1, formerly: [] };
-  const release = charts.describe(
+  const release = await charts.describe(
     { kind: "argo", application, source: { path: "charts/app", helm } },
     new SourceFiles(".", root),
   );
@@ -101,7 +101,7 @@ test.each([
     additionalValuesFiles: ["c.yaml"],
     valuesInline: { a: "inline" },
   };
-  const release = charts.describe(
+  const release = await charts.describe(
     { kind: "kustomize", entry, globals: {}, folder },
     new SourceFiles(".", folder),
   );
@@ -121,11 +121,11 @@ test("renders and packages dependencies without writing to the repository", asyn
     ...createChart(`${CONFIG_MAP}  a: {{ .Chart.Name }}`, {}, "lib"),
   });
   const paths = readdirSync(root, { recursive: true });
-  const release = describe(root, selectChart({ reconcileStrategy: "Revision" }));
+  const release = await describe(root, selectChart({ reconcileStrategy: "Revision" }));
   expect(await charts.render(release)).toMatchObject({
     objects: [{ data: { a: "one" } }, { data: { a: "two" } }],
   });
-  const { files } = new ChartBuilder().addArchive(readFileSync(await charts.packageChart(release)));
+  const files = await new ChartBuilder().addArchive(readFileSync(await charts.packageChart(release)));
   expect(readChartFile(files)["version"]).toMatch(/^1\.0\.0\+\w{12}$/);
   expect(files.size).toBe(4);
   expect(readdirSync(root, { recursive: true })).toEqual(paths);

@@ -1,7 +1,6 @@
 import { gunzipSync } from "node:zlib";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { Secret } from "../../support/secret.ts";
-import { tryCall } from "../../support/try-call.ts";
 import { calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 import { listTarFiles } from "../registry/tar-files.ts";
@@ -15,7 +14,7 @@ export async function downloadKubeconfig(client: TalosClient, settings: CallSett
   for await (const { bytes } of client.stream(calls.kubeconfig, {}, { deadline: 10_000, ...settings })) {
     chunks.push(bytes);
   }
-  const content = tryCall(() => firstTarEntry(Buffer.concat(chunks)));
+  const content = await firstTarEntry(Buffer.concat(chunks)).catch(() => undefined);
   if (content === undefined) {
     throw new CastleError("talos/malformed", {
       message: `${client.name} sent a kubeconfig that cannot be unpacked`,
@@ -25,7 +24,7 @@ export async function downloadKubeconfig(client: TalosClient, settings: CallSett
 }
 
 /** Talos sends a gzipped tar of one file. */
-function firstTarEntry(archive: Buffer): string | undefined {
-  const [file] = listTarFiles(gunzipSync(archive));
+async function firstTarEntry(archive: Buffer): Promise<string | undefined> {
+  const [file] = await listTarFiles(gunzipSync(archive));
   return file === undefined || file.isCutShort ? undefined : file.content.toString() || undefined;
 }

@@ -1,6 +1,8 @@
 import { basename } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGunzip, createGzip } from "node:zlib";
+import { ReadableStream } from "node:stream/web";
+import { createTarDecoder } from "modern-tar";
 import { z } from "zod";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { tarStream } from "../../../clients/registry/tar-stream.ts";
@@ -176,34 +178,10 @@ function parse<T>(shape: z.ZodType<T>, content: Buffer | undefined, name: string
   }
 }
 
-const TAR_BLOCK_BYTES = 512;
-const TAR_NAME_BYTES = 100;
-const TAR_SIZE_FIELD = { from: 124, to: 135 } as const;
-
-/** Reads the regular files of a tar archive that castle wrote, to the end of the stream. Long names are not supported. */
+/** Reads to the end of the stream, where gzip and age have their checksums. */
 async function readTarFiles(archive: AsyncIterable<Buffer>): Promise<ReadonlyMap<string, Buffer>> {
-  const chunks = archive[Symbol.asyncIterator]();
-  let rest: Buffer = Buffer.of();
-  const take = async (bytes: number): Promise<Buffer> => {
-    const taken = Buffer.alloc(bytes);
-    for (let at = 0; at < bytes; ) {
-      const next = rest.byteLength > 0 ? { done: false, value: rest } : await chunks.next();
-      if (next.done === true) throw new RangeError("the archive is cut short");
-      const chunk: Buffer = next.value;
-      const length = Math.min(chunk.byteLength, bytes - at);
-      taken.set(chunk.subarray(0, length), at);
-      rest = chunk.subarray(length);
-      at += length;
-    }
-    return taken;
-  };
   const files = new Map<string, Buffer>();
-  for (let header = await take(TAR_BLOCK_BYTES); header[0] !== 0; header = await take(TAR_BLOCK_BYTES)) {
-    const name = header.toString("utf8", 0, TAR_NAME_BYTES).replace(/\0.*$/s, "");
-    const size = Number.parseInt(header.toString("latin1", TAR_SIZE_FIELD.from, TAR_SIZE_FIELD.to), 8);
-    files.set(name, (await take(Math.ceil(size / TAR_BLOCK_BYTES) * TAR_BLOCK_BYTES)).subarray(0, size));
-  }
-  // The checksums of gzip and age are at the end.
-  while ((await chunks.next()).done !== true);
+  const entries = ReadableStream.from(archive).pipeThrough(createTarDecoder({ strict: true }));
+  for await (const { header, body } of entries) files.set(header.name, await joinChunks(body, header.size));
   return files;
 }

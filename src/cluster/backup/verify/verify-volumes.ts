@@ -16,7 +16,7 @@ import { buildRestoreArguments } from "../restore/open-repository.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { volumePath } from "../../../manifests/platform/storage/layout.ts";
 import { parseHeldClaim } from "../restore/place-volumes.ts";
-import { createTarCounter } from "./count-tar.ts";
+import { countTarFiles, type FileCount } from "./count-tar.ts";
 import {
   type CheckedDatabase,
   createDatabaseFinder,
@@ -121,16 +121,16 @@ async function findDifference(
  * Only root on Linux can create every name, mode and kind of file. The files have to be counted, because `restic dump`
  * succeeds if a damaged folder ends its archive early.
  */
-async function readFiles(run: VerificationRun, volume: HeldVolume) {
-  const { write, total } = createTarCounter();
+function readFiles(run: VerificationRun, volume: HeldVolume): Promise<FileCount> {
   const parent = `${volume.snapshot}:${posix.dirname(volumePath(parseHeldClaim(volume)))}`;
   let done = 0;
-  await runLocalRestic(run, volume, ["dump", parent, "/", "--no-lock"], (chunk) => {
-    write(chunk);
-    done += chunk.length;
-    if (done % PROGRESS_BYTES < chunk.length) reportProgress(run, volume, Math.min(done, total.bytes));
-  });
-  return total;
+  return countTarFiles((write) =>
+    runLocalRestic(run, volume, ["dump", parent, "/", "--no-lock"], (chunk) => {
+      const total = write(chunk);
+      done += chunk.length;
+      if (done % PROGRESS_BYTES < chunk.length) reportProgress(run, volume, Math.min(done, total.bytes));
+    }),
+  );
 }
 
 async function restoreFiles(run: VerificationRun, volume: HeldVolume, onDatabase: OnDatabase) {

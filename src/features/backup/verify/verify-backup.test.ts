@@ -6,7 +6,7 @@ import { fakeTerminal } from "../../../../test/fixtures/cli-context.ts";
 import { loadCastle } from "../../../cluster/config/spec-file.ts";
 import { selectLabVersions } from "../../../lab/host-kernel.ts";
 import { explainNoLab, explainNoReadyLab } from "./verify-backup.ts";
-import { createTarCounter } from "../../../cluster/backup/verify/count-tar.ts";
+import { countTarFiles } from "../../../cluster/backup/verify/count-tar.ts";
 import { fortress } from "../../../../test/fixtures/talos/castle.ts";
 import { apiAddress, controlPlanes } from "../../../spec/control-planes.ts";
 import { createThrowawaySpec } from "./throwaway-castle.ts";
@@ -59,13 +59,14 @@ const toBlock = (text: string) => Buffer.concat([Buffer.from(text)], 512);
 const toHeader = (type: string, size: number) =>
   toBlock("name".padEnd(124) + size.toString(8).padEnd(32) + type);
 
-test("a file of more than 8 GiB is counted, wherever the stream is split", () => {
-  const { write, total } = createTarCounter();
+test("a file of more than 8 GiB is counted, wherever the stream is split", async () => {
   const records = "19 path=a\n9 size=1\n19 size=9663676416\n";
-  for (const byte of Buffer.concat([toHeader("x", records.length), toBlock(records), toHeader("0", 0)]))
-    write(Buffer.of(byte));
-  const content = Buffer.alloc(1024 ** 2, "0");
-  for (let count = 0; count < 9 * 1024; count += 1) write(content);
-  write(Buffer.concat([toHeader("5", 0), toHeader("0", 3), toBlock("abc"), toBlock(""), toBlock("")]));
+  const total = await countTarFiles(async (write) => {
+    for (const byte of Buffer.concat([toHeader("x", records.length), toBlock(records), toHeader("0", 0)]))
+      write(Buffer.of(byte));
+    const content = Buffer.alloc(1024 ** 2, "0");
+    for (let count = 0; count < 9 * 1024; count += 1) write(content);
+    write(Buffer.concat([toHeader("5", 0), toHeader("0", 3), toBlock("abc"), toBlock(""), toBlock("")]));
+  });
   expect(total).toEqual({ files: 2, bytes: 9 * 1024 ** 3 + 3 });
 });

@@ -65,11 +65,11 @@ export class Builder {
   }
 
   /** @param isHere its source is this repository, in either tree */
-  planApp(app: App, isHere: boolean): Plan {
+  async planApp(app: App, isHere: boolean): Promise<Plan> {
     const { files } = this;
     const { chart, includes } = app;
     if (chart !== undefined && app.hasPlugin !== true)
-      return this.planRelease(this.charts.describe(chart.use, files), app.origin);
+      return this.planRelease(await this.charts.describe(chart.use, files), app.origin);
     const folder = this.apps.findFolder({ ...app, chart: undefined });
     if (app.problem !== undefined) return planOmission(app.problem.message, "", [app.problem]);
     if (folder === undefined)
@@ -136,10 +136,10 @@ export class Builder {
     return found;
   }
 
-  #planTree(app: App, tree: KustomizationTree): Plan {
+  async #planTree(app: App, tree: KustomizationTree): Promise<Plan> {
     const { files } = this;
     const entries = listEntries(tree.root);
-    const releases = tree.charts.map(({ use }) => this.charts.describe(use, files));
+    const releases = await Promise.all(tree.charts.map(({ use }) => this.charts.describe(use, files)));
     const inputs = [
       this.#readInputs([...tree.files]),
       ...releases.map(({ key }) => key),

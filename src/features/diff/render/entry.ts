@@ -83,7 +83,7 @@ export class Entry {
     const owners = new Map<string, RenderedOwner>();
     const started = new Set<string>();
     const releases: Job[] = [];
-    let tasks = this.#listRootTasks();
+    let tasks = await this.#listRootTasks();
     while (tasks.length > 0) {
       // An owner may apply itself, as after `flux bootstrap`.
       const level = tasks.flatMap((task) => {
@@ -111,9 +111,9 @@ export class Entry {
       releases.push(
         ...jobs.filter(({ object }) => groupOf(object) === "helm.toolkit.fluxcd.io" && !isApp(object)),
       );
-      tasks = jobs.filter(({ object }) => isApp(object)).flatMap((job) => this.#listTasks(job));
+      tasks = await this.#listTasks(jobs.filter(({ object }) => isApp(object)));
       if (tasks.every((task) => started.has(nameJob(task))))
-        tasks = releases.splice(0).flatMap((job) => this.#listTasks(job));
+        tasks = await this.#listTasks(releases.splice(0));
     }
     const last = this.owners;
     this.owners = [...owners.values()];
@@ -122,11 +122,11 @@ export class Entry {
   }
 
   /** `flux bootstrap` and its alternatives apply the folder with the first Kustomizations, and prune. */
-  #listRootTasks(): readonly Task[] {
+  async #listRootTasks(): Promise<readonly Task[]> {
     const start = { parents: [], destination: "" };
     const [first] = this.#roots;
     if (first === undefined || !this.#lacksSync())
-      return this.#roots.flatMap((object) => this.#listTasks({ ...start, object }));
+      return this.#listTasks(this.#roots.map((object) => ({ ...start, object })));
     return [assumeRoot(this.#builder, first, this.folder)];
   }
 
@@ -150,7 +150,7 @@ export class Entry {
     const id = own + JSON.stringify([values, task.context, isUpgrade]);
     const known = this.#reuse(this.#rendered.get(id));
     if (known !== undefined) return known;
-    const plans = task.plan();
+    const plans = await task.plan();
     const outputs = await Promise.all(plans.map((plan) => plan.render(isNeeded, isUpgrade)));
     const inputs = own + plans.map((plan) => plan.inputs).join("\0");
     const built = outputs.flatMap((output) => output.built);
@@ -183,12 +183,16 @@ export class Entry {
     return owner;
   }
 
-  #listTasks(job: Job): readonly Task[] {
+  async #listTasks(jobs: readonly Job[]): Promise<readonly Task[]> {
+    return (await pMap(jobs, (job) => this.#listJobTasks(job), { concurrency: 1 })).flat();
+  }
+
+  async #listJobTasks(job: Job): Promise<readonly Task[]> {
     const { version } = this.#applied;
     const known = this.#tasks.get(job.object);
     if (known?.version === version) return known.tasks;
     const scope = { builder: this.#builder, applied: this.#applied, here: this.#shared.here };
-    const tasks = isApp(job.object) ? listAppTasks(job, scope) : listReleaseTasks(job, scope);
+    const tasks = isApp(job.object) ? listAppTasks(job, scope) : await listReleaseTasks(job, scope);
     this.#tasks.set(job.object, { version, tasks });
     return tasks;
   }

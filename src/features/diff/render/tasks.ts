@@ -29,7 +29,7 @@ export interface Task extends Job {
   readonly revision?: string;
   /** What the plans depend on besides the tree's files and the other fields. */
   readonly context?: unknown;
-  plan(): readonly Plan[];
+  plan(): Promise<readonly Plan[]>;
 }
 
 interface Scope {
@@ -62,7 +62,7 @@ export function assumeRoot(builder: Builder, first: BuiltObject, folder: string)
       : { includes: (path: string) => /^[^/]*\.ya?ml$/.test(path) }),
     overlay: { isIgnored: (file) => isSourceIgnored(files, file), fields: {}, at: { ...first, path: [] } },
   };
-  return { parents: [], destination: "", object, plan: () => [builder.planApp(app, true)] };
+  return { parents: [], destination: "", object, plan: async () => [await builder.planApp(app, true)] };
 }
 
 export function listAppTasks(job: Job, { builder, applied, here }: Scope): readonly Task[] {
@@ -74,7 +74,7 @@ export function listAppTasks(job: Job, { builder, applied, here }: Scope): reado
     if (isSet ? unseen.length === 0 : !/^(?:Kustomization|Application)$/.test(asText(object.body["kind"])))
       return [];
     const reason = isSet ? "castle cannot evaluate its generators" : "castle cannot read its spec";
-    return [{ ...job, plan: () => [planOmission(reason, JSON.stringify([object.body["spec"]]))] }];
+    return [{ ...job, plan: async () => [planOmission(reason, JSON.stringify([object.body["spec"]]))] }];
   }
   const patch = selectString(object.body, "spec.templatePatch");
   return [...new Set(apps.map(({ generated }) => generated))].map((generated) => {
@@ -108,20 +108,20 @@ export function listAppTasks(job: Job, { builder, applied, here }: Scope): reado
         ...new Set(names.filter((name = "") => !/^(?:(?:refs\/heads\/)?(?:main|master)|HEAD|)$/.test(name))),
       ].join(" "),
       context: [ignore, patch],
-      plan: () => [
-        ...own.map((app) => builder.planApp(app, here.has(app.source))),
+      plan: async () => [
+        ...(await Promise.all(own.map((app) => builder.planApp(app, here.has(app.source))))),
         ...(patch === undefined ? [] : [planOmission("castle does not evaluate templatePatch", patch)]),
       ],
     };
   });
 }
 
-export function listReleaseTasks(job: Job, { builder, applied }: Scope): readonly Task[] {
+export async function listReleaseTasks(job: Job, { builder, applied }: Scope): Promise<readonly Task[]> {
   const { object } = job;
   const manifest = toManifest(object, builder.files.place(object.file, object.line));
   if (manifest === undefined) return [];
   const { charts, files } = builder;
-  const release = charts.describe({ kind: "flux", release: manifest, objects: applied.list() }, files);
+  const release = await charts.describe({ kind: "flux", release: manifest, objects: applied.list() }, files);
   const sources = selectValues(object.body, "spec.valuesFrom")
     .map(asMapping)
     .flatMap((from) => {
@@ -140,7 +140,7 @@ export function listReleaseTasks(job: Job, { builder, applied }: Scope): readonl
       ...job,
       destination: kubeConfig === undefined ? job.destination : JSON.stringify(kubeConfig),
       context: [release.key, hidden],
-      plan: () => [builder.planRelease(release, object, hidden)],
+      plan: async () => [builder.planRelease(release, object, hidden)],
     },
   ];
 }

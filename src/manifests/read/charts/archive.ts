@@ -23,23 +23,26 @@ export class ChartBuilder {
       throw new ChartError(`the chart has more than ${MAX_CHART_BYTES / 1e6} MB or ${MAX_CHART_FILES} files`);
   }
 
-  add(path: string, content: Buffer): void {
+  async add(path: string, content: Buffer): Promise<void> {
     // Helm reads a backslash as a separator.
     if (/^\/|(?:^|\/)\.\.(?:\/|$)|[\\\0]/.test(path) || path.length > 1000)
       throw new ChartError("the chart has a file with an invalid path");
-    if (PACKED_SUBCHART.test(path)) this.addArchive(content, `${path}.d/`);
+    if (PACKED_SUBCHART.test(path)) await this.addArchive(content, `${path}.d/`);
     else this.files.set(path, content);
   }
 
-  addArchive(archive: Buffer, prefix = ""): this {
+  async addArchive(archive: Buffer, prefix = ""): Promise<ChartFiles> {
     const tar = decompress(archive);
     this.reserve(tar.length);
-    for (const { path, content, isCutShort } of listTarFiles(tar)) {
+    const files = await listTarFiles(tar).catch(() => {
+      throw new ChartError("the archive of the chart is damaged");
+    });
+    for (const { path, content, isCutShort } of files) {
       if (isCutShort) throw new ChartError("the archive of the chart is cut short");
       this.reserve(0);
-      if (path.includes("/")) this.add(prefix + posix.normalize(path.replace(/^[^/]*\//, "")), content);
+      if (path.includes("/")) await this.add(prefix + posix.normalize(path.replace(/^[^/]*\//, "")), content);
     }
-    return this;
+    return this.files;
   }
 }
 

@@ -10,13 +10,17 @@ import { ENCRYPTED, parseSetValue, parseValues } from "./values.ts";
 import { asMapping, isMapping, listLeaves, asList, asText } from "../../../spec/config-tree.ts";
 
 /** Reads one source of an Application as Argo CD does. */
-export function readArgoRelease(application: BuiltObject, source: Fields, files: SourceFiles): ReleaseInputs {
+export async function readArgoRelease(
+  application: BuiltObject,
+  source: Fields,
+  files: SourceFiles,
+): Promise<ReleaseInputs> {
   const helm = asMapping(source["helm"]);
   const destination = selectString(application.body, "spec.destination.namespace") ?? "default";
   const namespace = asText(helm["namespace"]) || destination;
   const remote = locateRemote(source);
   const path = posix.join(asText(source["path"]), ".");
-  const chart = remote ?? readLocalChart(files, join(files.root, path));
+  const chart = remote ?? (await readLocalChart(files, join(files.root, path)));
   const expand = (text: unknown) =>
     asText(text)
       .replaceAll(/\$(?:ARGOCD_APP_NAME\b|\{ARGOCD_APP_NAME\})/g, () => nameOf(application))

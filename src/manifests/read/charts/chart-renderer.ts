@@ -205,7 +205,7 @@ export class ChartRenderer {
       for (const [index, files] of [source.files, ...dependencies].entries()) {
         for (const [path, content] of files) {
           builder.reserve(content.length);
-          builder.add(index === 0 ? path : `charts/dependency-${index}/${path}`, content);
+          await builder.add(index === 0 ? path : `charts/dependency-${index}/${path}`, content);
         }
       }
       return builder.files;

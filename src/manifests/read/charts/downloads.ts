@@ -144,7 +144,7 @@ export class ChartDownloads {
 }
 
 async function readArchive(file: string): Promise<ChartFiles> {
-  const { files } = new ChartBuilder().addArchive(await readFile(file));
+  const files = await new ChartBuilder().addArchive(await readFile(file));
   if (!files.has("Chart.yaml")) throw new ChartError("the download has no Chart.yaml");
   return files;
 }

@@ -12,15 +12,15 @@ import { asList, asMapping, asText, listLeaves, mergeValues } from "../../../spe
 const MAX_NAME_LENGTH = 53;
 
 /** Reads a HelmRelease as helm-controller does. */
-export function readFluxRelease(
+export async function readFluxRelease(
   release: Manifest,
   objects: readonly Manifest[],
   files: SourceFiles,
-): ReleaseInputs {
+): Promise<ReleaseInputs> {
   const spec = selectMap(release.body, "spec");
   const target = selectString(spec, "targetNamespace");
   const name = selectString(spec, "releaseName") ?? [target, release.name].filter(Boolean).join("-");
-  const source = readFluxSource(release, objects, files);
+  const source = await readFluxSource(release, objects, files);
   const values = readValues(release, objects);
   return {
     name: name.length > MAX_NAME_LENGTH ? `${name.slice(0, 40)}-${sha256(name).slice(0, 12)}` : name,

@@ -25,7 +25,11 @@ export function formatReference({ kind, name, namespace }: Fields, fallback: str
 }
 
 /** Where a HelmRelease gets its chart. */
-export function readFluxSource(release: Manifest, objects: Objects, files: SourceFiles): Source {
+export async function readFluxSource(
+  release: Manifest,
+  objects: Objects,
+  files: SourceFiles,
+): Promise<Source> {
   const { body, namespace } = release;
   const reference = selectMap(body, "spec.chartRef");
   if (!("name" in reference))
@@ -52,7 +56,12 @@ export function readFluxSource(release: Manifest, objects: Objects, files: Sourc
   return { chart: source.name, version: source.version, source };
 }
 
-function readChartSpec(spec: Fields, namespace: string, objects: Objects, files: SourceFiles): Source {
+async function readChartSpec(
+  spec: Fields,
+  namespace: string,
+  objects: Objects,
+  files: SourceFiles,
+): Promise<Source> {
   const [chart, version] = [asText(spec["chart"]), asText(spec["version"])];
   const reference = asMapping(spec["sourceRef"]);
   const found = findObject(objects, reference, namespace);
@@ -63,7 +72,7 @@ function readChartSpec(spec: Fields, namespace: string, objects: Objects, files:
   const isHere =
     found === undefined ? files.isFolder(path) || files.isFile(path) : isOwn(found, objects, files);
   if (reference["kind"] === "GitRepository" && isHere) {
-    const source = readLocalChart(files, path);
+    const source = await readLocalChart(files, path);
     return {
       chart: posix.join(chart, "."),
       version: "version" in source ? source.version : undefined,

@@ -24,8 +24,8 @@ export class HelmCharts implements Charts {
     this.#settings = settings;
   }
 
-  describe(use: ChartUse, files: SourceFiles): Release {
-    const inputs = readInputs(use, files);
+  async describe(use: ChartUse, files: SourceFiles): Promise<Release> {
+    const inputs = await readInputs(use, files);
     const key = sha256(JSON.stringify(sortKeys({ ...inputs, source: identifySource(inputs.source) })));
     const { name, namespace, storageNamespace, chart, version, secrets, hidden } = memoize(
       this.#inputs,
@@ -99,7 +99,7 @@ export class HelmCharts implements Charts {
   }
 }
 
-function readInputs(use: ChartUse, files: SourceFiles): ReleaseInputs {
+function readInputs(use: ChartUse, files: SourceFiles): Promise<ReleaseInputs> {
   if (use.kind === "flux") return readFluxRelease(use.release, use.objects, files);
   return use.kind === "argo"
     ? readArgoRelease(use.application, use.source, files)

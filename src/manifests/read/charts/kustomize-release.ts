@@ -9,7 +9,7 @@ import { asMapping, asText } from "../../../spec/config-tree.ts";
 type Use = Extract<ChartUse, { kind: "kustomize" }>;
 
 /** Reads an item of `helmCharts` as kustomize does. */
-export function readKustomizeRelease(use: Use, files: SourceFiles): ReleaseInputs {
+export async function readKustomizeRelease(use: Use, files: SourceFiles): Promise<ReleaseInputs> {
   const { entry, globals, folder } = use;
   const [chart, repository, version] = [
     asText(entry["name"]),
@@ -20,7 +20,7 @@ export function readKustomizeRelease(use: Use, files: SourceFiles): ReleaseInput
   const path = resolve(folder, home, repository && version && `${chart}-${version}`, chart);
   const source =
     repository === "" || files.isFolder(path)
-      ? readLocalChart(files, path)
+      ? await readLocalChart(files, path)
       : locateChart(repository, chart, version || (entry["devel"] === true ? ">0.0.0-0" : ""));
   const namespace = asText(entry["namespace"]) || "default";
   const layers = readLayers(use, files);

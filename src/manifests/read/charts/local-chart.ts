@@ -13,6 +13,7 @@ import {
   type ChartSource,
   type LocalChart,
   locateChart,
+  toFailure,
   type ValuesLayer,
 } from "./inputs.ts";
 import type { ChartFailure } from "./release.ts";
@@ -20,31 +21,38 @@ import { parseValues } from "./values.ts";
 import { asMapping, asList, asText } from "../../../spec/config-tree.ts";
 
 const MAX_DEPENDENCY_DEPTH = 10;
-const charts = new WeakMap<SourceFiles, Map<string, LocalChart | ChartFailure>>();
+const charts = new WeakMap<SourceFiles, Map<string, Promise<LocalChart | ChartFailure>>>();
 
 /** Reads a chart's folder or archive once, with its `file://` dependencies. */
-export function readLocalChart(files: SourceFiles, path: string, depth = 0): LocalChart | ChartFailure {
+export function readLocalChart(
+  files: SourceFiles,
+  path: string,
+  depth = 0,
+): Promise<LocalChart | ChartFailure> {
+  // With the depth in the key, a chart in a cycle does not wait for itself.
   return memoize(
     memoize(charts, files, () => new Map()),
-    resolve(path),
-    () =>
-      attempt(() => {
-        if (depth > MAX_DEPENDENCY_DEPTH) throw new ChartError("the chart's dependencies form a cycle");
-        const failures: ChartFailure[] = [];
-        const content = readFiles(files, resolve(path), failures);
-        if (!content.has("Chart.yaml"))
-          throw new ChartError(`${relative(files.root, path)} has no Chart.yaml`);
-        const dependencies = listMissing(content).map(({ repository, name, version }) =>
-          repository.startsWith("file://")
-            ? readLocalChart(files, resolve(path, repository.slice("file://".length)), depth + 1)
-            : locateChart(repository, name, version),
-        );
-        dependencies.push(...failures);
-        const hashes = [...content].map(([name, bytes]) => [name, sha256(bytes)]);
-        const digest = sha256(JSON.stringify([hashes, dependencies.map(identifySource)]));
-        return { digest, version: asText(readChartFile(content)["version"]), files: content, dependencies };
-      }),
+    `${depth} ${resolve(path)}`,
+    () => readChart(files, path, depth).catch(toFailure),
   );
+}
+
+async function readChart(files: SourceFiles, path: string, depth: number): Promise<LocalChart> {
+  if (depth > MAX_DEPENDENCY_DEPTH) throw new ChartError("the chart's dependencies form a cycle");
+  const failures: ChartFailure[] = [];
+  const content = await readFiles(files, resolve(path), failures);
+  if (!content.has("Chart.yaml")) throw new ChartError(`${relative(files.root, path)} has no Chart.yaml`);
+  const dependencies = await Promise.all(
+    listMissing(content).map(async ({ repository, name, version }) =>
+      repository.startsWith("file://")
+        ? readLocalChart(files, resolve(path, repository.slice("file://".length)), depth + 1)
+        : locateChart(repository, name, version),
+    ),
+  );
+  dependencies.push(...failures);
+  const hashes = [...content].map(([name, bytes]) => [name, sha256(bytes)]);
+  const digest = sha256(JSON.stringify([hashes, dependencies.map(identifySource)]));
+  return { digest, version: asText(readChartFile(content)["version"]), files: content, dependencies };
 }
 
 export function identifySource(source: ChartSource | ChartFailure): string {
@@ -86,12 +94,12 @@ export function isExactVersion(version: string): boolean {
 }
 
 /** @param failures receives the links that cannot be followed */
-function readFiles(files: SourceFiles, root: string, failures: ChartFailure[]): ChartFiles {
+async function readFiles(files: SourceFiles, root: string, failures: ChartFailure[]): Promise<ChartFiles> {
   const builder = new ChartBuilder();
   assertInside(files, root);
   if (files.isFile(root)) {
     builder.reserve(statSync(root).size);
-    return builder.addArchive(readFileSync(root)).files;
+    return builder.addArchive(readFileSync(root));
   }
   const ignoreFile = join(root, ".helmignore");
   const isIgnored = parseIgnoreFile(files.isFile(ignoreFile) ? readText(files, ignoreFile) : "");
@@ -110,7 +118,7 @@ function readFiles(files: SourceFiles, root: string, failures: ChartFailure[]): 
       const stats = statSync(file);
       builder.reserve(stats.size);
       if (stats.isDirectory()) folders.push(path);
-      else if (stats.isFile()) builder.add(path, readFileSync(file));
+      else if (stats.isFile()) await builder.add(path, readFileSync(file));
     }
   }
   return builder.files;

@@ -53,7 +53,7 @@ export interface ChartFailure {
 
 export interface Charts {
   /** Runs no program and downloads nothing. What it cannot resolve becomes a failure of `render`. */
-  describe(use: ChartUse, files: SourceFiles): Release;
+  describe(use: ChartUse, files: SourceFiles): Promise<Release>;
   /** Releases with the same key are rendered once. */
   render(release: Release, isUpgrade?: boolean): Promise<RenderedChart | ChartFailure>;
   /** Paths of the values that are set in both releases or moved, and affect only the first. */

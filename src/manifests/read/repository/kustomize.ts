@@ -48,7 +48,7 @@ export class Kustomize {
       return this.#buildLoaded(tree);
     const rendered = await Promise.all(
       tree.charts.map(async ({ use, at, unseen }) => {
-        const chart = await charts.render(charts.describe(use, this.#files));
+        const chart = await charts.render(await charts.describe(use, this.#files));
         if ("failure" in chart) return { at, unseen: { ...unseen, reason: chart.failure } };
         return { at, file: program?.writeObjects([...chart.crds, ...chart.objects]) };
       }),
@@ -75,7 +75,7 @@ export class Kustomize {
     const chart =
       app.hasPlugin === true
         ? { failure: "castle does not run Argo CD's plugins" }
-        : await this.#charts?.render(this.#charts.describe(use, this.#files));
+        : await this.#charts?.render(await this.#charts.describe(use, this.#files));
     if (chart === undefined || "failure" in chart)
       return { objects: [], problems: [], unseen: [{ ...unseen, ...(chart && { reason: chart.failure }) }] };
     const { file, line } = app.origin;

@@ -95,7 +95,7 @@ export class ChartReader extends Kustomize {
 
   async #renderRelease(manifest: Manifest, objects: readonly Manifest[]): Promise<Cluster> {
     const { name, origin, body } = manifest;
-    const release = this.#charts.describe({ kind: "flux", release: manifest, objects }, this.#files);
+    const release = await this.#charts.describe({ kind: "flux", release: manifest, objects }, this.#files);
     const chart =
       selectValues(body, "spec.kubeConfig").length > 0 ? REMOTE : await this.#charts.render(release);
     const entry = { source: `Helm chart ${name}`, namespace: release.namespace, origin };
