@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { stringify } from "yaml";
-import { diagnose } from "../../src/cluster/examination/diagnose.ts";
 import { readPath } from "../../src/manifests/read/repository/read.ts";
 import { createChart, createObject, createRelease, openCharts } from "../fixtures/charts.ts";
 import { writeFolder } from "../fixtures/doctor-files.ts";
+import { diagnose } from "../fixtures/examination/diagnose.ts";
 
 const CHART = createChart(`apiVersion: v1
 kind: Pod

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { applyObjects } from "../../src/clients/kubernetes/apply.ts";
 import { rules } from "../../src/cluster/examination/diagnose.ts";
 import { diagnoseInput } from "../../src/features/doctor/diagnose-sources.ts";
-import { createDoctorInput } from "../../src/features/doctor/doctor-input.ts";
+import { createDoctorInput } from "../../src/cluster/examination/doctor-input.ts";
 import { examineCluster } from "../../src/cluster/examination/examine/examine.ts";
 import { SourceObjects } from "../../src/manifests/platform/sources.ts";
 import type { RuleFinding } from "../../src/manifests/read/finding.ts";

@@ -2,9 +2,9 @@ import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { diagnose } from "../../src/cluster/examination/diagnose.ts";
 import { readPath } from "../../src/manifests/read/repository/read.ts";
 import { readPage } from "../fixtures/manual.ts";
+import { diagnose } from "../fixtures/examination/diagnose.ts";
 
 test("the doctor finds nothing in the manifests of the tunnel and the tailnet", async () => {
   const page = ["tasks/tunnel", "tasks/tailnet"].map(readPage).join("\n");

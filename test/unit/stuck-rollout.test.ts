@@ -2,8 +2,7 @@ import { describe, expect, it } from "vitest";
 import { listApps } from "../../src/cluster/platform/apps/list-apps.ts";
 import { composeDashboard } from "../../src/features/dashboard/compose.ts";
 import { NO_READINGS } from "../../src/features/dashboard/readings.ts";
-import { diagnose } from "../../src/cluster/examination/diagnose.ts";
-import { createDoctorInput } from "../../src/features/doctor/doctor-input.ts";
+import { createDoctorInput } from "../../src/cluster/examination/doctor-input.ts";
 import { clusterState } from "../../src/cluster/examination/examine/cluster.ts";
 import { readObjects } from "../../src/cluster/examination/examine/objects.ts";
 import { judgeHealth } from "../../src/cluster/examination/health.ts";
@@ -14,6 +13,7 @@ import { findRequiredProblems } from "../../src/features/upgrade/health.ts";
 import { waitForRollout } from "../../src/features/upgrade/sync-manifests.ts";
 import { buildDeployment, buildFolder, serveObjects } from "../fixtures/app-cluster.ts";
 import { platformExamination } from "../fixtures/examination/platform.ts";
+import { diagnose } from "../fixtures/examination/diagnose.ts";
 
 /** The old pod serves, and the new one cannot pull its image. */
 const STUCK = { replicas: 2, updatedReplicas: 1, readyReplicas: 1, availableReplicas: 1 };

@@ -2,9 +2,9 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, test } from "vitest";
-import { diagnose } from "./diagnose.ts";
 import { readYaml } from "../../manifests/read/objects/manifest.ts";
 import { readPath } from "../../manifests/read/repository/read.ts";
+import { diagnose } from "../../../test/fixtures/examination/diagnose.ts";
 
 /** What a doctor finds in that YAML: rule and object. */
 function found(yaml: string): string[] {

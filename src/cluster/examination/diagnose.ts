@@ -1,5 +1,5 @@
 import { traceToValues } from "./chart-findings.ts";
-import type { DoctorInput, Rule } from "./rule.ts";
+import { applyRule, type DoctorInput, type Outcome, type Rule } from "./rule.ts";
 import { addressConflict } from "./rules/address-conflict.ts";
 import { certificateExpiry } from "./rules/certificate-expiry.ts";
 import { certificateName } from "./rules/certificate-name.ts";
@@ -66,7 +66,7 @@ export const applicationRules: readonly Rule[] = [
   crashLoop,
 ];
 
-/** Lower layers first, so that a cause is listed before its effects. */
+/** The rules that find causes. Lower layers first, so that a cause is listed before its effects. */
 export const rules: readonly Rule[] = [
   timeSkew,
   addressConflict,
@@ -120,34 +120,43 @@ const POD_RULES = new Set([
 const JOB_NOTE =
   "if you change its pod, give the Job a new name, because it cannot be updated; it then runs again";
 
-/** All findings, ordered by rule and then by location. */
-export function diagnose(input: DoctorInput): readonly RuleFinding[] {
-  return traceToValues(input, diagnoseAmong(rules, input));
+export interface Diagnosis {
+  /** Ordered by rule and then by location. */
+  readonly diagnoses: readonly RuleFinding[];
+  /** The rules that lack data. Missing data never counts as healthy. */
+  readonly unknown: readonly Undiagnosed[];
+}
+
+export function diagnoseAll(input: DoctorInput): Diagnosis {
+  const outcomes = applyRules(rules, input);
+  const arpError = input.examination && explainMissingArp(input.examination);
+  const unknown = [...outcomes].flatMap(([{ id, byArp }, outcome]) => {
+    const reason = "unknown" in outcome ? outcome.unknown : byArp && arpError;
+    return reason === undefined ? [] : [{ disease: id, reason }];
+  });
+  return { diagnoses: traceToValues(input, listCauses(outcomes, input)), unknown };
 }
 
 export function diagnoseAmong(selection: readonly Rule[], input: DoctorInput): readonly RuleFinding[] {
-  const candidates = selection
-    .filter((rule) => explainUndiagnosed(rule, input) === undefined)
-    .flatMap((rule) =>
-      rule.diagnose(input).map((finding) => ({
-        disease: rule.id,
-        ...finding,
-        ...(finding.object.startsWith("Job ") &&
-          POD_RULES.has(rule) && { fix: `${finding.fix ?? "correct it"}; ${JOB_NOTE}` }),
-        ...(input.isLeftOver === true ? { severity: "warning" as const } : {}),
-      })),
-    );
-  return reduceToCauses(input, candidates);
+  return listCauses(applyRules(selection, input), input);
 }
 
-/** Rules that lack data. Missing data never counts as healthy. */
-export function findUndiagnosed(input: DoctorInput): readonly Undiagnosed[] {
-  const { examination } = input;
-  const arpError = examination === undefined ? undefined : explainMissingArp(examination);
-  return rules.flatMap((rule) => {
-    const reason = explainUndiagnosed(rule, input) ?? (rule.byArp === true ? arpError : undefined);
-    return reason === undefined ? [] : [{ disease: rule.id, reason }];
-  });
+function applyRules(selection: readonly Rule[], input: DoctorInput): ReadonlyMap<Rule, Outcome> {
+  return new Map(selection.map((rule) => [rule, applyRule(rule, input) ?? []]));
+}
+
+function listCauses(outcomes: ReadonlyMap<Rule, Outcome>, input: DoctorInput): readonly RuleFinding[] {
+  const candidates = [...outcomes].flatMap(([rule, outcome]) =>
+    ("unknown" in outcome || "skipped" in outcome ? [] : outcome).map((finding) => ({
+      disease: rule.id,
+      ...finding,
+      evidence: finding.evidence ?? [],
+      ...(finding.object.startsWith("Job ") &&
+        POD_RULES.has(rule) && { fix: `${finding.fix ?? "correct it"}; ${JOB_NOTE}` }),
+      ...(input.isLeftOver === true ? { severity: "warning" as const } : {}),
+    })),
+  );
+  return reduceToCauses(input, candidates);
 }
 
 /** Describes what cannot be checked from this machine, regardless of the cluster's state. */
@@ -157,10 +166,4 @@ export function listBlindSpots({ examination }: DoctorInput): readonly string[] 
   return [
     `this machine is not on the cluster's network and cannot use ARP, so these checks are limited or skipped: ${ids.join(", ")}`,
   ];
-}
-
-function explainUndiagnosed({ requiredKinds = [], unknown }: Rule, input: DoctorInput): string | undefined {
-  const kind = requiredKinds.find((one) => input.unread?.has(one) === true);
-  if (kind !== undefined) return input.unread?.get(kind);
-  return input.examination === undefined ? undefined : unknown?.(input.examination);
 }

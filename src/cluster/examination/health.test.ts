@@ -3,7 +3,7 @@ import { AT, healthyExamination, memberId } from "../../../test/fixtures/examina
 import type { ClusterExamination, Examination, NameServerAnswer, NodeState } from "./examination.ts";
 import type { EtcdMember } from "../../clients/talos/etcd.ts";
 import type { Finding } from "../../manifests/read/finding.ts";
-import { judgeHealth } from "./health.ts";
+import { applyHealthRules, judgeHealth } from "./health.ts";
 import { findUnexplained } from "./unexplained.ts";
 
 test("a healthy cluster passes every check", () => {
@@ -271,7 +271,7 @@ describe("etcd's members", () => {
 });
 
 test("a running node that is not in the spec is reported as unknown, not as a ghost", () => {
-  const { checks } = judgeHealth(
+  const checks = applyHealthRules(
     withCluster(({ nodes }) => ({
       nodes: [...nodes, ...nodes.slice(0, 1).map((node) => ({ ...node, name: "guest" }))],
     })),

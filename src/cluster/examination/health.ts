@@ -1,5 +1,5 @@
 import { groupByHost, type Maintenance } from "../../spec/maintenance.ts";
-import type { Check } from "./check.ts";
+import { replaceAdvice, suggest, warning } from "./advice.ts";
 import { apidReady } from "./checks/apid-ready.ts";
 import { applications } from "./checks/applications.ts";
 import { backupAge } from "./checks/backup-age.ts";
@@ -30,13 +30,14 @@ import { vipHolder } from "./checks/vip-holder.ts";
 import { volumeBackups } from "./checks/volume-backups.ts";
 import { volumeHolds } from "./checks/volume-holds.ts";
 import { workloads } from "./checks/workloads.ts";
-import { type Examination, reachableControlPlanes, reachableNodes } from "./examination.ts";
-import type { Finding } from "../../manifests/read/finding.ts";
+import type { Examination } from "./examination.ts";
+import { createDoctorInput } from "./doctor-input.ts";
+import { applyRule, type FindingBody, type Rule, toFinding } from "./rule.ts";
 import { explainByPower } from "./powered-off.ts";
 import type { CheckResult } from "./documents.ts";
 
-/** In startup order, so that causes are listed before their effects. */
-const checks: readonly Check[] = [
+/** The rules that `castle health` selects. In startup order, so that causes are listed before their effects. */
+const healthRules: readonly Rule[] = [
   apidReady,
   bootFinished,
   memory,
@@ -75,44 +76,56 @@ export interface Health {
   readonly checks: readonly CheckResult[];
 }
 
+/** A `CheckResult` whose findings still have their commands, which only `castle doctor` shows. */
+export interface HealthResult extends Omit<CheckResult, "findings"> {
+  readonly findings: readonly FindingBody[];
+}
+
 /** Runs all checks on an examination. */
 export function judgeHealth(examination: Examination): Health {
+  const checks = applyHealthRules(examination).map((result) => ({
+    ...result,
+    findings: result.findings.map(toFinding),
+  }));
+  return { healthy: isHealthy(checks), checks };
+}
+
+export function isHealthy(results: readonly HealthResult[]): boolean {
+  return results.every(({ verdict }) => verdict === "healthy");
+}
+
+export function applyHealthRules(examination: Examination): readonly HealthResult[] {
   const { maintenance = new Map<string, string>() } = examination;
-  const applicable = checks.filter(({ appliesTo }) => appliesTo?.(examination) ?? true);
-  const results = applicable.map((check): CheckResult => {
-    const { id, requires, explainSkip, explainLimit, describe, judge } = check;
-    const title = [check.title, describe?.(examination) ?? []].flat().join("; ");
+  const input = createDoctorInput(examination.objects, examination);
+  const results = healthRules.flatMap((rule): HealthResult | [] => {
+    const outcome = applyRule(rule, input);
+    if (outcome === undefined) return [];
+    const { id, explainLimit, describe } = rule;
+    const title = [rule.title, describe?.(examination) ?? []].flat().join("; ");
     const note = explainLimit?.(examination);
     const common = { id, title, ...(note === undefined ? {} : { note }) };
-    const skipped = explainSkip?.(examination) ?? false;
-    if (skipped !== false) return { ...common, verdict: "healthy", findings: [], skipped };
-    const verdict = explainUnreachable(requires, examination) ?? judge(examination);
-    if ("unknown" in verdict) {
-      return { ...common, verdict: "unknown", findings: [], unknown: verdict.unknown };
-    }
-    const unexpected = verdict.filter(({ object }) => !maintenance.has(object));
+    if ("skipped" in outcome) return { ...common, verdict: "healthy", findings: [], ...outcome };
+    if ("unknown" in outcome) return { ...common, verdict: "unknown", findings: [], ...outcome };
+    const unexpected = outcome.filter(({ object }) => !maintenance.has(object));
     // castle up refuses to run during a maintenance.
     const findings = explainByPower({ id, findings: unexpected }, examination.powers).map((finding) =>
-      maintenance.size > 0 && finding.fix === "castle up" ? { ...finding, fix: "castle start" } : finding,
+      maintenance.size > 0 && finding.fix === "castle up"
+        ? replaceAdvice(finding, suggest("castle start"))
+        : finding,
     );
     return { ...common, verdict: findings.length === 0 ? "healthy" : "findings", findings };
   });
-  const all = maintenance.size === 0 ? results : [reportMaintenance(maintenance), ...results];
-  return { healthy: all.every(({ verdict }) => verdict === "healthy"), checks: all };
+  return maintenance.size === 0 ? results : [reportMaintenance(maintenance), ...results];
 }
 
 export const MAINTENANCE_CHECK = "maintenance";
 
 /** Replaces the findings about the nodes on these hosts. */
-function reportMaintenance(maintenance: Maintenance): CheckResult {
-  const findings = groupByHost(maintenance).map(
-    ({ host, nodes }): Finding => ({
-      severity: "warning",
-      object: host,
-      message: `it is in maintenance, and the cluster runs without ${nodes.join(", ")}`,
-      fix: `castle maintenance end ${host}`,
-    }),
-  );
+function reportMaintenance(maintenance: Maintenance): HealthResult {
+  const findings = groupByHost(maintenance).map(({ host, nodes }) => {
+    const message = `it is in maintenance, and the cluster runs without ${nodes.join(", ")}`;
+    return warning(host, message, suggest(`castle maintenance end ${host}`));
+  });
   return { id: MAINTENANCE_CHECK, title: "No host is in maintenance", verdict: "findings", findings };
 }
 
@@ -127,13 +140,4 @@ export function splitByApplication(results: readonly CheckResult[]): readonly Ch
       findings: result.findings.filter(({ application }) => application === name),
     }));
   });
-}
-
-function explainUnreachable(
-  asks: Check["requires"],
-  examination: Examination,
-): { unknown: string } | undefined {
-  if (asks === undefined) return undefined;
-  const reachable = asks === "nodes" ? reachableNodes(examination) : reachableControlPlanes(examination);
-  return reachable.length === 0 ? { unknown: `none of the ${asks} responded` } : undefined;
 }

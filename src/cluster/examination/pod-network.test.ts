@@ -4,14 +4,14 @@ import { object } from "../../../test/fixtures/examination/platform.ts";
 import type { Network } from "../../spec/castle.ts";
 import { systemWorkloads } from "./checks/system-workloads.ts";
 import { workloads as allWorkloads } from "./checks/workloads.ts";
-import { diagnose } from "./diagnose.ts";
 import { putNetworkFirst } from "./rules/pod-network.ts";
-import { createDoctorInput } from "../../features/doctor/doctor-input.ts";
+import { createDoctorInput } from "./doctor-input.ts";
 import type { Examination } from "./examination.ts";
 import { clusterState } from "./examine/cluster.ts";
 import { judgeHealth } from "./health.ts";
 import type { Manifest } from "../../manifests/read/objects/manifest.ts";
 import { findUnexplained } from "./unexplained.ts";
+import { diagnose, judge } from "../../../test/fixtures/examination/diagnose.ts";
 
 const CILIUM = { cni: "cilium", kubeProxy: false } as const;
 const NONE = { cni: "none", kubeProxy: false } as const;
@@ -76,7 +76,7 @@ test.each<[string, Partial<Network>, Manifest[], string[]]>([
   ["a cluster without CoreDNS", { ...NONE, coreDns: false }, [agent("cilium", 5)], []],
   ["a deleted CNI", NONE, [coredns], ["pod network"]],
 ])("the health checks assess %s", (_, network, workloads, objects) => {
-  expect(systemWorkloads.judge(examine(network, workloads))).toMatchObject(
+  expect(judge(systemWorkloads, examine(network, workloads))).toMatchObject(
     objects.map((name) => ({ object: name })),
   );
 });
@@ -97,8 +97,8 @@ test("a DaemonSet that still counts a deleted Node is ready", () => {
   const counts = { desiredNumberScheduled: 6, currentNumberScheduled: 6, updatedNumberScheduled: 6 };
   const stale = (name: string, numberReady: number) => agent(name, numberReady, "kube-system", counts);
   const examination = examine(CILIUM, [stale("cilium", 5), stale("speaker", 5), operator, coredns]);
-  expect([systemWorkloads, allWorkloads].map((check) => check.judge(examination))).toEqual([[], []]);
-  expect(systemWorkloads.judge(examine(CILIUM, [stale("cilium", 4), operator, coredns]))).toMatchObject([
+  expect([systemWorkloads, allWorkloads].map((check) => judge(check, examination))).toEqual([[], []]);
+  expect(judge(systemWorkloads, examine(CILIUM, [stale("cilium", 4), operator, coredns]))).toMatchObject([
     { message: expect.stringContaining("4 of 5") },
   ]);
 });

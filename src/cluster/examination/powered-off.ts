@@ -1,4 +1,5 @@
-import type { Finding } from "../../manifests/read/finding.ts";
+import { replaceAdvice, suggest } from "./advice.ts";
+import type { FindingBody } from "./rule.ts";
 
 /** The power state that the hypervisor reports, by node name. */
 export type PowerStates = ReadonlyMap<string, "running" | "stopped" | "missing" | "unknown">;
@@ -8,9 +9,9 @@ export type PowerStates = ReadonlyMap<string, "running" | "stopped" | "missing" 
  * the only useful fix is to start it.
  */
 export function explainByPower(
-  { id, findings }: { readonly id: string; readonly findings: readonly Finding[] },
+  { id, findings }: { readonly id: string; readonly findings: readonly FindingBody[] },
   powers: PowerStates | undefined,
-): readonly Finding[] {
+): readonly FindingBody[] {
   return findings.map((finding) => {
     const { object } = finding;
     const power = powers?.get(object);
@@ -18,9 +19,9 @@ export function explainByPower(
     const isUnreachable = id === "apid-ready";
     if (power === "running") {
       const fix = "its machine is running, so check its console and its network connection";
-      return isUnreachable ? { ...finding, fix } : finding;
+      return isUnreachable ? replaceAdvice(finding, { fix }) : finding;
     }
     const message = power === "stopped" ? "its machine is powered off" : "its machine does not exist";
-    return { ...finding, ...(isUnreachable ? { message } : {}), fix: "castle up" };
+    return replaceAdvice(isUnreachable ? { ...finding, message } : finding, suggest("castle up"));
   });
 }

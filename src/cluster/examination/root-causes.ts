@@ -5,7 +5,7 @@ import { objectName } from "../../manifests/read/objects/manifest.ts";
 import { quoteMessage } from "../../support/quote.ts";
 import { describeApplication } from "../../manifests/read/remedy.ts";
 
-type Candidate = FindingBody & Pick<RuleFinding, "disease">;
+type Candidate = FindingBody & Pick<RuleFinding, "disease" | "evidence">;
 
 /** One finding per cause. It lists the other objects that fail for that cause, and their applications. */
 export function reduceToCauses(input: DoctorInput, candidates: readonly Candidate[]): readonly RuleFinding[] {

@@ -7,7 +7,7 @@ import {
 } from "../../../test/fixtures/examination/platform.ts";
 import { type FaultyObject, flux } from "../../../test/fixtures/examination/faulty-objects.ts";
 import { AT, memberId } from "../../../test/fixtures/examination/healthy.ts";
-import { diagnose } from "./diagnose.ts";
+import { diagnose } from "../../../test/fixtures/examination/diagnose.ts";
 
 const unfetched = {
   type: "Ready",

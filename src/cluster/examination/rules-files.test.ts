@@ -1,6 +1,6 @@
 import { describe, expect, it, test } from "vitest";
-import { diagnose } from "./diagnose.ts";
 import { readYaml } from "../../manifests/read/objects/manifest.ts";
+import { diagnose } from "../../../test/fixtures/examination/diagnose.ts";
 
 /** Severity, rule and object of all that is found in a text. */
 function found(yaml: string, more: Partial<Parameters<typeof diagnose>[0]> = {}): string[] {

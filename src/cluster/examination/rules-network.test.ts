@@ -17,8 +17,9 @@ import {
 import { IGNORES_EXCLUSION } from "../../manifests/platform/metallb-workloads.ts";
 import type { Examination } from "./examination.ts";
 import { judgeHealth } from "./health.ts";
-import { listBlindSpots, diagnose, findUndiagnosed } from "./diagnose.ts";
+import { listBlindSpots } from "./diagnose.ts";
 import { apiAddress } from "../../spec/control-planes.ts";
+import { diagnose, findUndiagnosed } from "../../../test/fixtures/examination/diagnose.ts";
 
 describe("each rule for the network reports its ID and object, and no other finding", () => {
   it.each<FaultyObject>([

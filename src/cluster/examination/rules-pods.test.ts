@@ -10,7 +10,7 @@ import {
 } from "../../../test/fixtures/examination/application.ts";
 import { AT, healthyExamination } from "../../../test/fixtures/examination/healthy.ts";
 import { object, platformCastle } from "../../../test/fixtures/examination/platform.ts";
-import { diagnose } from "./diagnose.ts";
+import { diagnose } from "../../../test/fixtures/examination/diagnose.ts";
 
 const NEW = { metadata: { creationTimestamp: ago(10) } };
 const NOT_FOUND = `failed to resolve reference "${IMAGE}": ${IMAGE}: not found`;

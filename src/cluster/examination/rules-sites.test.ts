@@ -8,7 +8,7 @@ import {
   platformDoctorInput,
 } from "../../../test/fixtures/examination/platform.ts";
 import { type FaultyObject, tls, route } from "../../../test/fixtures/examination/faulty-objects.ts";
-import { diagnose } from "./diagnose.ts";
+import { diagnose } from "../../../test/fixtures/examination/diagnose.ts";
 
 describe("each rule for a site reports its ID and object, and no other finding", () => {
   it.each<FaultyObject>([

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { diagnose } from "./diagnose.ts";
 import { readYaml } from "../../manifests/read/objects/manifest.ts";
+import { diagnose } from "../../../test/fixtures/examination/diagnose.ts";
 
 interface Workload {
   readonly image: string;

@@ -9,9 +9,10 @@ import {
   platformExamination,
 } from "../../../test/fixtures/examination/platform.ts";
 import { tls, route, holders, flux, exclude } from "../../../test/fixtures/examination/faulty-objects.ts";
-import { diagnose, rules, findUndiagnosed } from "./diagnose.ts";
+import { rules } from "./diagnose.ts";
 import { judgeHealth } from "./health.ts";
 import { findUnexplained } from "./unexplained.ts";
+import { diagnose, findUndiagnosed } from "../../../test/fixtures/examination/diagnose.ts";
 
 describe("a healthy cluster with a platform", () => {
   it("has no findings, and every rule was checked", () => {

@@ -1,4 +1,5 @@
 import { explainByPower } from "../../cluster/examination/powered-off.ts";
+import { toFinding } from "../../cluster/examination/rule.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { supportEnd } from "../../spec/support.ts";
 import type { Readings } from "./readings.ts";
@@ -28,7 +29,7 @@ export function composeDashboard(
   const nodes = castle.nodes.map((node) => describeNode(node, readings));
   const checks = health.isOutdated === true ? [] : (health.value?.checks ?? []);
   const powers = new Map(nodes.map(({ name, power }) => [name, power]));
-  const findings = checks.flatMap((check) => explainByPower(check, powers));
+  const findings = checks.flatMap((check) => explainByPower(check, powers)).map(toFinding);
   return {
     castle: castle.name,
     verdict: replaceStatusHint(judge(castle, { nodes, findings, events }, readings), nodes),

@@ -3,6 +3,7 @@ import type { DashboardSources } from "./watcher.ts";
 import { backupAge, findOldVerification } from "../../cluster/examination/checks/backup-age.ts";
 import { backupSchedule } from "../../cluster/examination/checks/backup-schedule.ts";
 import { type Examination, reachableNodes } from "../../cluster/examination/examination.ts";
+import { createDoctorInput } from "../../cluster/examination/doctor-input.ts";
 import { judgeHealth } from "../../cluster/examination/health.ts";
 import type { Infrastructure } from "../../cluster/infrastructure/infrastructure.ts";
 import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
@@ -129,7 +130,7 @@ function describeBackups(examination: Examination): DashboardBackups {
 function describeSchedule(examination: Examination): Pick<DashboardBackups, "schedule"> {
   const cron = examination.castle.backup.schedule;
   if (cron === undefined) return {};
-  const verdict = backupSchedule.judge(examination);
+  const verdict = backupSchedule.diagnose(createDoctorInput(examination.objects, examination));
   const problem = "unknown" in verdict ? verdict.unknown : verdict[0]?.message;
   return { schedule: problem === undefined ? { cron } : { cron, problem } };
 }

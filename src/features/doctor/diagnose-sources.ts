@@ -11,9 +11,9 @@ import { type ReadPath, readPath } from "../../manifests/read/repository/read.ts
 import { decodeText } from "../../support/decode-text.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { Secret } from "../../support/secret.ts";
-import { diagnose, findUndiagnosed, listBlindSpots } from "../../cluster/examination/diagnose.ts";
+import { diagnoseAll, listBlindSpots } from "../../cluster/examination/diagnose.ts";
 import type { DoctorInput } from "../../cluster/examination/rule.ts";
-import { createDoctorInput } from "./doctor-input.ts";
+import { createDoctorInput } from "../../cluster/examination/doctor-input.ts";
 import { examineCluster } from "../../cluster/examination/examine/examine.ts";
 import type { Undiagnosed } from "../../cluster/examination/documents.ts";
 
@@ -42,8 +42,7 @@ export async function diagnoseCluster(context: HostContext, kubeconfig: string):
 export function diagnoseInput(input: DoctorInput): Findings {
   return {
     read: input.manifests.length + input.others.length,
-    diagnoses: diagnose(input),
-    unknown: findUndiagnosed(input),
+    ...diagnoseAll(input),
     blindSpots: listBlindSpots(input),
   };
 }
@@ -74,7 +73,9 @@ export async function diagnosePaths(
 ): Promise<Findings> {
   const read = await readPaths(context, paths, offline);
   const inputs = read.flatMap((one) => one.charts);
-  const found = inputs.flatMap((input) => diagnose(input).map((one) => traceToPatches(one, input.manifests)));
+  const found = inputs.flatMap((input) =>
+    diagnoseAll(input).diagnoses.map((one) => traceToPatches(one, input.manifests)),
+  );
   const diagnoses = [...read.flatMap((one) => one.diagnoses), ...found];
   const unread = new Set(read.flatMap((one) => one.unread));
   const unseen = new Set(read.flatMap((one) => one.unseen));

@@ -3,8 +3,8 @@ import { warnIfOutdated } from "../../cluster/secrets/current-secrets.ts";
 import { findOldVerification } from "../../cluster/examination/checks/backup-age.ts";
 import { diagnoseInput, type Findings } from "../doctor/diagnose-sources.ts";
 import { putNetworkFirst } from "../../cluster/examination/rules/pod-network.ts";
-import { createDoctorInput } from "../doctor/doctor-input.ts";
-import { judgeHealth } from "../../cluster/examination/health.ts";
+import { createDoctorInput } from "../../cluster/examination/doctor-input.ts";
+import { applyHealthRules, isHealthy } from "../../cluster/examination/health.ts";
 import { findUnexplained } from "../../cluster/examination/unexplained.ts";
 import { diagnoseGhosts } from "../ghosts/ghosts.ts";
 import { scanForGhosts } from "../ghosts/scan.ts";
@@ -30,8 +30,8 @@ export async function diagnoseCastle(context: CastleContext): Promise<Findings> 
     examineCastle(context, { thorough: true, sources }),
     sources.then(scanForGhosts),
   ]);
-  const { checks, healthy } = judgeHealth(examination);
-  if (!healthy) await warnIfOutdated(context);
+  const checks = applyHealthRules(examination);
+  if (!isHealthy(checks)) await warnIfOutdated(context);
   const { objects } = examination;
   const findings = diagnoseInput(createDoctorInput(objects, examination));
   const diagnoses = [...diagnoseGhosts(ghosts), ...findings.diagnoses];

@@ -2,6 +2,7 @@ import { openStatusSources } from "../../cluster/examination/status/examine.ts";
 import { examineClaimedData } from "../../cluster/examination/status/examine-data.ts";
 import { readCastleStatus, type StatusSources } from "../../cluster/examination/status/status.ts";
 import { judgeData } from "../../cluster/examination/checks/volume-backups.ts";
+import { toFinding } from "../../cluster/examination/rule.ts";
 import { addStoredAccess } from "../../cluster/backup/location/access.ts";
 import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { warnIfOutdated } from "../../cluster/secrets/current-secrets.ts";
@@ -30,5 +31,5 @@ async function readDataProblems(
   const examined = await examineClaimedData(withAccess, { ...sources, thorough: false });
   const verdict = judgeData({ castle: context.castle, at: sources.now, ...examined });
   if ("unknown" in verdict) return { findings: [], unknown: verdict.unknown };
-  return verdict.length === 0 ? undefined : { findings: verdict };
+  return verdict.length === 0 ? undefined : { findings: verdict.map(toFinding) };
 }

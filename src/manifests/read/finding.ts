@@ -4,9 +4,6 @@ import type { Infer } from "../../support/documents.ts";
 /** A problem in the cluster. It is not thrown: `castle health` prints it and exits with code 3. */
 export type Finding = Infer<typeof finding>;
 
-/** A check's findings (empty if it passed), or the reason it has no result. */
-export type Verdict = readonly Finding[] | { readonly unknown: string };
-
 /** A finding with the evidence for its cause. */
 export type RuleFinding = Infer<typeof ruleFinding>;
 

@@ -2,9 +2,9 @@ import { objectShape } from "../../../clients/kubernetes/model/meta.ts";
 import { APP_ANNOTATION } from "../../../manifests/platform/app-names.ts";
 import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
 import type { Examination } from "../examination.ts";
-import type { Finding } from "../../../manifests/read/finding.ts";
 import { findFluxOwner } from "../../../manifests/read/objects/flux-objects.ts";
 import { type Manifest, objectName } from "../../../manifests/read/objects/manifest.ts";
+import type { FindingBody } from "../rule.ts";
 
 export function isPlatform({ labels, namespace }: Manifest): boolean {
   return labels["app.kubernetes.io/part-of"] === "castle" || namespace === STORAGE_NAMESPACE;
@@ -25,10 +25,10 @@ export function nameApplication(manifest: Manifest, all: readonly Manifest[]): s
 
 /** Names the application in a finding, unless the object is the platform's. @param object KIND NAMESPACE/NAME */
 export function markApplication(
-  finding: Finding,
+  finding: FindingBody,
   objects: Examination["objects"],
   object = finding.object,
-): Finding {
+): FindingBody {
   const all = objects.unreachable === undefined ? objects.objects : [];
   const manifest = all.find((one) => objectName(one) === object);
   if (manifest === undefined || isPlatform(manifest)) return finding;

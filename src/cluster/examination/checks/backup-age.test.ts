@@ -4,6 +4,7 @@ import type { BackupsExamination } from "../../backup/files/examination.ts";
 import type { Examination } from "../examination.ts";
 import { backupAge } from "./backup-age.ts";
 import { judgeHealth } from "../health.ts";
+import { judge } from "../../../../test/fixtures/examination/diagnose.ts";
 
 const hoursAgo = (hours: number) => new Date(AT.getTime() - hours * 3_600_000);
 
@@ -49,7 +50,7 @@ it.each<[string, BackupsExamination, string | undefined]>([
     "warning: no backup has been verified",
   ],
 ])("%s", (_, backups, finding) => {
-  const found = backupAge.judge(examined(backups));
+  const found = judge(backupAge, examined(backups));
   expect(found).toHaveLength(finding === undefined ? 0 : 1);
   if (finding === undefined || "unknown" in found) return;
   expect(found.map(({ severity, message }) => `${severity}: ${message}`)).toEqual([finding]);
@@ -57,7 +58,7 @@ it.each<[string, BackupsExamination, string | undefined]>([
 });
 
 it("reports unknown if the backup location is unreachable", () => {
-  expect(backupAge.judge(examined({ unreachable: "no answer" }))).toEqual({ unknown: "no answer" });
+  expect(judge(backupAge, examined({ unreachable: "no answer" }))).toEqual({ unknown: "no answer" });
 });
 
 it("is skipped, not passed, without a backup section", () => {

@@ -1,16 +1,16 @@
 import { isFromFuture } from "../../backup/files/order.ts";
 import { type Drill, describeDrill } from "../../backup/files/stored-backups.ts";
-import type { Check } from "../check.ts";
 import type { Examination } from "../examination.ts";
 import { DAY_MS, HOUR_MS } from "../../../support/units.ts";
-import { criticalFinding, warningFinding } from "../../../manifests/read/finding.ts";
+import { critical, suggest, warning } from "../advice.ts";
+import { onCluster, type Rule } from "../rule.ts";
 
 const MAX_PROOF_DAYS = 90;
 const VERIFY = "castle backup verify";
 
 const formatDrill = (drill: Drill) => `${describeDrill(drill)} on ${drill.at.slice(0, 10)}`;
 
-export const backupAge: Check = {
+export const backupAge: Rule = {
   id: "backup-age",
   title: "The latest backup is recent, and a backup has been verified",
   explainSkip: (examination) => {
@@ -32,27 +32,27 @@ export const backupAge: Check = {
     ];
     return limits.join("; ") || undefined;
   },
-  judge: ({ castle, at, backups }) => {
+  diagnose: onCluster(({ castle, at, backups }) => {
     if (backups === undefined) return { unknown: "the backups were not checked" };
     if ("unreachable" in backups) return { unknown: backups.unreachable };
     const { place, newest, lacks = [], proved, drill } = backups;
     const { maxAgeHours } = castle.backup;
-    const fix = "castle backup verify --new";
-    if (newest === undefined) return [criticalFinding(place, "has no backup of this cluster", fix)];
+    const advice = suggest("castle backup verify --new");
+    if (newest === undefined) return [critical(place, "has no backup of this cluster", advice)];
     const hours = Math.floor((at.getTime() - newest.getTime()) / HOUR_MS);
     if (hours >= maxAgeHours) {
       const message = `the newest backup is ${hours} hours old; the limit is ${maxAgeHours}`;
-      return [warningFinding(place, message, fix)];
+      return [warning(place, message, advice)];
     }
-    if (lacks.length > 0) return [warningFinding(place, `the newest backup lacks ${lacks.join(", ")}`, fix)];
+    if (lacks.length > 0) return [warning(place, `the newest backup lacks ${lacks.join(", ")}`, advice)];
     if (drill?.passed === false)
-      return [warningFinding(drill.backup, "it failed a drill", `${VERIFY} --apps`)];
-    const clockFix = `check this machine's clock; ${fix}`;
+      return [warning(drill.backup, "it failed a drill", suggest(`${VERIFY} --apps`))];
+    const clockFix = `check this machine's clock; ${advice.fix}`;
     if (isFromFuture({ taken: newest }, at))
-      return [warningFinding(place, "the newest backup is dated in the future", clockFix)];
+      return [warning(place, "the newest backup is dated in the future", clockFix)];
     if (proved) return [];
-    return [warningFinding(place, "no backup has been verified", VERIFY)];
-  },
+    return [warning(place, "no backup has been verified", suggest(VERIFY))];
+  }),
 };
 
 function awaitsFirstRun({ castle, at, backups, schedule }: Examination): boolean {

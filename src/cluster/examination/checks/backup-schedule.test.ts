@@ -2,6 +2,7 @@ import { expect, it } from "vitest";
 import { AT, healthyExamination } from "../../../../test/fixtures/examination/healthy.ts";
 import type { ScheduleStatus } from "../../backup/schedule/status.ts";
 import { backupSchedule } from "./backup-schedule.ts";
+import { judge } from "../../../../test/fixtures/examination/diagnose.ts";
 
 const hoursAgo = (hours: number) => new Date(AT.getTime() - hours * 3_600_000);
 const backup = { to: "s3://backups", schedule: "@daily", volumes: { include: ["*/*"] }, maxAgeHours: 26 };
@@ -25,7 +26,7 @@ it.each<[string, Partial<ScheduleStatus> | undefined, string[]]>([
 ])("judges a schedule that %s", (_, change, messages) => {
   const healthy = healthyExamination();
   const schedule = change && { ...working, ...change };
-  expect(backupSchedule.judge({ ...healthy, castle: { ...healthy.castle, backup }, schedule })).toMatchObject(
-    messages.map((text) => ({ message: expect.stringContaining(text) })),
-  );
+  expect(
+    judge(backupSchedule, { ...healthy, castle: { ...healthy.castle, backup }, schedule }),
+  ).toMatchObject(messages.map((text) => ({ message: expect.stringContaining(text) })));
 });

@@ -1,18 +1,18 @@
 import { describeLowMemory } from "../../backup/schedule/memory.ts";
 import { findScheduleChange, SCHEDULE_NAME } from "../../backup/schedule/status.ts";
 import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
-import type { Check } from "../check.ts";
 import { type Examination, reachableNodes } from "../examination.ts";
-import { type Finding, warningFinding } from "../../../manifests/read/finding.ts";
 import { HOUR_MS } from "../../../support/units.ts";
+import { suggest, warning } from "../advice.ts";
+import { type FindingBody, onCluster, type Rule } from "../rule.ts";
 
 const KUBECTL = `castle kubectl -- -n ${STORAGE_NAMESPACE}`;
 
-export const backupSchedule: Check = {
+export const backupSchedule: Rule = {
   id: "backup-schedule",
   title: "Scheduled backups succeed",
   appliesTo: ({ castle }) => castle.backup.schedule !== undefined,
-  judge: ({ castle: { backup }, at, schedule: status }) => {
+  diagnose: onCluster(({ castle: { backup }, at, schedule: status }) => {
     if (status === undefined) return warn("is not installed", "castle up");
     if ("unreachable" in status) return { unknown: status.unreachable };
     const { isSuspended, installed, succeeded, failure } = status;
@@ -28,11 +28,11 @@ export const backupSchedule: Check = {
       `no backup has succeeded for ${hours} hours, and backup.maxAgeHours is ${backup.maxAgeHours}`,
       `${KUBECTL} get cronjobs,jobs,pods`,
     );
-  },
+  }),
 };
 
-function warn(message: string, fix: string): readonly Finding[] {
-  return [warningFinding(`CronJob ${STORAGE_NAMESPACE}/${SCHEDULE_NAME}`, message, fix)];
+function warn(message: string, command: string): readonly FindingBody[] {
+  return [warning(`CronJob ${STORAGE_NAMESPACE}/${SCHEDULE_NAME}`, message, suggest(command))];
 }
 
 /** A reminder that etcd has outgrown the request, which does not make the cluster unhealthy. */

@@ -1,12 +1,13 @@
 import { describeStage } from "../../../clients/talos/stage.ts";
-import type { Check } from "../check.ts";
 import { reachableNodes } from "../examination.ts";
+import { suggest } from "../advice.ts";
+import { needsNodes, onCluster, type Rule } from "../rule.ts";
 
-export const bootFinished: Check = {
+export const bootFinished: Rule = {
   id: "boot-finished",
   title: "Every node has finished booting",
-  requires: "nodes",
-  judge: (examination) =>
+  unknown: needsNodes,
+  diagnose: onCluster((examination) =>
     reachableNodes(examination).flatMap(({ node, state, services }) => {
       const { stage, ready } = state;
       if (stage === "running" && ready) return [];
@@ -14,7 +15,8 @@ export const bootFinished: Check = {
         severity: stage === "running" ? ("warning" as const) : ("critical" as const),
         object: node.name,
         message: describeStage(state, services),
-        fix: `castle events; castle talosctl -- -n ${node.address} dmesg`,
+        ...suggest("castle events", `; castle talosctl -- -n ${node.address} dmesg`),
       };
     }),
+  ),
 };

@@ -1,10 +1,11 @@
-import type { Check } from "../check.ts";
 import { describeExpiry } from "../certificate-lifetime.ts";
+import { suggest } from "../advice.ts";
+import { onCluster, type Rule } from "../rule.ts";
 
-export const certificates: Check = {
+export const certificates: Rule = {
   id: "certificates",
   title: "No node, etcd, Kubernetes, site or client certificate expires soon",
-  judge: ({ certificates: held, at }) =>
+  diagnose: onCluster(({ certificates: held, at }) =>
     held.flatMap(({ object, ...life }) => {
       const ends = describeExpiry(life, at);
       if (ends === undefined) return [];
@@ -13,9 +14,10 @@ export const certificates: Check = {
         object,
         message: ends,
         // cert-manager should already have renewed a site's certificate.
-        fix: object.startsWith("TLS of ")
-          ? "castle certs shows why it has not been renewed"
-          : "castle up issues new certificates",
+        ...(object.startsWith("TLS of ")
+          ? suggest("castle certs", " shows why it has not been renewed")
+          : suggest("castle up", " issues new certificates")),
       };
     }),
+  ),
 };

@@ -2,6 +2,7 @@ import { expect, it } from "vitest";
 import { healthyExamination } from "../../../../test/fixtures/examination/healthy.ts";
 import { type NodeState, reachableNodes } from "../examination.ts";
 import { dataDisks } from "./data-disks.ts";
+import { judge } from "../../../../test/fixtures/examination/diagnose.ts";
 
 it.each<[NodeState["dataDisk"], object]>([
   [{ size: 100, free: 16 }, []],
@@ -14,5 +15,5 @@ it.each<[NodeState["dataDisk"], object]>([
   const [first, ...others] = reachableNodes(healthy);
   if (first === undefined) throw new Error("the fixture has nodes");
   const nodes = [{ ...first, node: { ...first.node, storage: { size: 1 } }, dataDisk }, ...others];
-  expect(dataDisks.judge({ ...healthy, nodes })).toMatchObject(verdict);
+  expect(judge(dataDisks, { ...healthy, nodes })).toMatchObject(verdict);
 });

@@ -1,17 +1,19 @@
-import type { Check } from "../check.ts";
 import { reachableNodes } from "../examination.ts";
+import { suggest } from "../advice.ts";
+import { needsNodes, onCluster, type Rule } from "../rule.ts";
 
-export const diagnostics: Check = {
+export const diagnostics: Rule = {
   id: "diagnostics",
   title: "Talos reports no warnings",
-  requires: "nodes",
-  judge: (examination) =>
+  unknown: needsNodes,
+  diagnose: onCluster((examination) =>
     reachableNodes(examination).flatMap(({ node, diagnostics: found }) =>
       found.map(({ id, message }) => ({
         severity: "warning" as const,
         object: node.name,
         message: `${id}: ${message}`,
-        fix: `castle talosctl -- -n ${node.address} get diagnostics`,
+        ...suggest(`castle talosctl -- -n ${node.address} get diagnostics`),
       })),
     ),
+  ),
 };

@@ -1,21 +1,21 @@
-import type { Check } from "../check.ts";
 import { describeWrongTarget } from "../rules/site-name.ts";
 import { CLUSTER_DNS_SERVICE, findClusterDns, listReadyDnsPods, findWrongAnswers } from "../cluster-dns.ts";
 import type { Examination } from "../examination.ts";
-import { criticalFinding, type Finding } from "../../../manifests/read/finding.ts";
+import { critical, suggest } from "../advice.ts";
+import { type FindingBody, onCluster, type Rule } from "../rule.ts";
 
-const FIX = "castle doctor";
+const FIX = suggest("castle doctor");
 
-export const dns: Check = {
+export const dns: Rule = {
   id: "dns",
   title: "Site hosts resolve to the ingress, and cluster DNS responds",
-  judge: (examination) => {
+  diagnose: onCluster((examination) => {
     const { castle, lan, objects, nameServers } = examination;
     const outside = lan.unreachable === undefined ? lan.names : [];
     const findings = [
-      ...outside.flatMap((name): Finding[] => {
+      ...outside.flatMap((name): FindingBody[] => {
         const wrong = name.failed === undefined ? describeWrongTarget(castle, name) : undefined;
-        return wrong === undefined ? [] : [criticalFinding(name.host, wrong, FIX)];
+        return wrong === undefined ? [] : [critical(name.host, wrong, FIX)];
       }),
       ...checkClusterDns(examination),
     ];
@@ -27,21 +27,19 @@ export const dns: Check = {
       return { unknown: `${unreachedServer.server}: ${unreachedServer.unreached}` };
     const mute = lan.names.find(({ failed }) => failed !== undefined);
     return mute === undefined ? [] : { unknown: `name server ${mute.server}: ${mute.failed}` };
-  },
+  }),
 };
 
 /** The objects' state and, if they are healthy, the name servers' own responses. */
-function checkClusterDns({ castle, objects, nameServers }: Examination): readonly Finding[] {
+function checkClusterDns({ castle, objects, nameServers }: Examination): readonly FindingBody[] {
   if (objects.unreachable !== undefined || objects.unread.has("EndpointSlice")) return [];
   // The user's own name server may have another Service.
   if (findClusterDns(objects.objects) === undefined)
-    return castle.network.coreDns ? [criticalFinding(CLUSTER_DNS_SERVICE, "it does not exist", FIX)] : [];
+    return castle.network.coreDns ? [critical(CLUSTER_DNS_SERVICE, "it does not exist", FIX)] : [];
   if (listReadyDnsPods(objects.objects).length === 0) {
-    return [
-      criticalFinding(CLUSTER_DNS_SERVICE, "no CoreDNS pod is ready, so pods cannot resolve names", FIX),
-    ];
+    return [critical(CLUSTER_DNS_SERVICE, "no CoreDNS pod is ready, so pods cannot resolve names", FIX)];
   }
   return findWrongAnswers(objects.objects, nameServers).map(({ server, message }) =>
-    criticalFinding(server, message, FIX),
+    critical(server, message, FIX),
   );
 }

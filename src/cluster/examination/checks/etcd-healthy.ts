@@ -1,13 +1,13 @@
 import { canVote } from "../../../clients/talos/etcd-alarm.ts";
-import { criticalFinding } from "../../../manifests/read/finding.ts";
-import type { Check } from "../check.ts";
 import { reachableControlPlanes } from "../examination.ts";
+import { critical, suggest } from "../advice.ts";
+import { needsControlPlanes, onCluster, type Rule } from "../rule.ts";
 
-export const etcdHealthy: Check = {
+export const etcdHealthy: Rule = {
   id: "etcd-healthy",
   title: "etcd is healthy on every control plane",
-  requires: "control planes",
-  judge: (examination) =>
+  unknown: needsControlPlanes,
+  diagnose: onCluster((examination) =>
     reachableControlPlanes(examination).flatMap(({ node, services, etcd }) => {
       const service = services.find(({ id }) => id === "etcd");
       const well = service?.state === "Running" && service.health === "healthy";
@@ -18,6 +18,7 @@ export const etcdHealthy: Check = {
         ...(well && etcd?.status.leader === undefined ? ["it has no leader"] : []),
         ...(etcd?.alarms ?? []).map((alarm) => `it has raised the alarm ${alarm}`),
       ];
-      return [criticalFinding(node.name, words.join("; "), "castle ghosts")];
+      return [critical(node.name, words.join("; "), suggest("castle ghosts"))];
     }),
+  ),
 };

@@ -1,19 +1,19 @@
 import { controlPlanes } from "../../../spec/control-planes.ts";
-import type { Check } from "../check.ts";
 import { type Examination, reachableControlPlanes } from "../examination.ts";
-import { criticalFinding, type Finding } from "../../../manifests/read/finding.ts";
+import { critical, suggest } from "../advice.ts";
+import { type FindingBody, needsControlPlanes, onCluster, type Rule } from "../rule.ts";
 
 /** Unlike `talosctl health`, this also detects an unknown member that has a control plane's address. */
-export const etcdMembers: Check = {
+export const etcdMembers: Rule = {
   id: "etcd-members",
   title: "etcd members match the control planes in castle.yaml, can vote, and agree on the member list",
-  requires: "control planes",
-  judge: (examination) => {
+  unknown: needsControlPlanes,
+  diagnose: onCluster((examination) => {
     const lists = collectMemberLists(examination);
     const first = lists[0];
     if (first === undefined) return { unknown: "no control plane returned the etcd member list" };
     return [...findDisagreement(lists), ...compareWithSpec(examination, first)];
-  },
+  }),
 };
 
 type MemberList = ReturnType<typeof collectMemberLists>[number];
@@ -24,7 +24,7 @@ function collectMemberLists(examination: Examination) {
   );
 }
 
-function findDisagreement(lists: readonly MemberList[]): Finding[] {
+function findDisagreement(lists: readonly MemberList[]): FindingBody[] {
   const texts = lists.map(({ reporter, members }) => ({
     reporter,
     text: members
@@ -34,23 +34,23 @@ function findDisagreement(lists: readonly MemberList[]): Finding[] {
   }));
   if (new Set(texts.map(({ text }) => text)).size <= 1) return [];
   return texts.map(({ reporter, text }) =>
-    criticalFinding(reporter, `its etcd member list differs from the others: ${text}`, "castle ghosts"),
+    critical(reporter, `its etcd member list differs from the others: ${text}`, suggest("castle ghosts")),
   );
 }
 
-function compareWithSpec({ castle }: Examination, { members }: MemberList): Finding[] {
+function compareWithSpec({ castle }: Examination, { members }: MemberList): FindingBody[] {
   const expected = controlPlanes(castle);
   const missing = expected.filter(
     ({ name }) => !members.some((member) => member.name === name && !member.learner),
   );
   const strange = members.filter(({ name }) => !expected.some((node) => node.name === name));
   return [
-    ...missing.map(({ name }) => criticalFinding(name, "it is not a voting etcd member", "castle ghosts")),
+    ...missing.map(({ name }) => critical(name, "it is not a voting etcd member", suggest("castle ghosts"))),
     ...strange.map(({ id, name, peerUrls }) =>
-      criticalFinding(
+      critical(
         name === "" ? id : name,
         `etcd has a member that is not in castle.yaml: ${id}, peer ${peerUrls.join(", ")}`,
-        "castle ghosts --cure",
+        suggest("castle ghosts --cure"),
       ),
     ),
   ];

@@ -1,15 +1,15 @@
 import { MIB } from "../../../support/units.ts";
-import type { Check } from "../check.ts";
 import { reachableControlPlanes } from "../examination.ts";
-import { criticalFinding, type Finding, warningFinding } from "../../../manifests/read/finding.ts";
 import { ETCD_QUOTA_BYTES, isNearlyFull } from "../etcd-quota.ts";
+import { critical, suggest, warning } from "../advice.ts";
+import { type FindingBody, needsControlPlanes, onCluster, type Rule } from "../rule.ts";
 
-export const etcdSpace: Check = {
+export const etcdSpace: Rule = {
   id: "etcd-space",
   title: "etcd has free space and no alarms",
-  requires: "control planes",
-  judge: (examination) =>
-    reachableControlPlanes(examination).flatMap(({ node, etcd }): Finding[] => {
+  unknown: needsControlPlanes,
+  diagnose: onCluster((examination) =>
+    reachableControlPlanes(examination).flatMap(({ node, etcd }): FindingBody[] => {
       if (etcd === undefined) return [];
       const { alarms, status } = etcd;
       const usage = `the etcd database uses ${Math.round(status.size / MIB)} MiB of its ${ETCD_QUOTA_BYTES / MIB} MiB quota`;
@@ -17,10 +17,13 @@ export const etcdSpace: Check = {
       return [
         ...alarms.map((alarm) => {
           const fix =
-            alarm === "CORRUPT" ? `castle replace ${node.name}` : `${defragment}, then: etcd alarm disarm`;
-          return criticalFinding(node.name, `etcd has raised the alarm ${alarm}`, fix);
+            alarm === "CORRUPT"
+              ? suggest(`castle replace ${node.name}`)
+              : suggest(defragment, ", then: etcd alarm disarm");
+          return critical(node.name, `etcd has raised the alarm ${alarm}`, fix);
         }),
-        ...(isNearlyFull(status.size) ? [warningFinding(node.name, usage, defragment)] : []),
+        ...(isNearlyFull(status.size) ? [warning(node.name, usage, suggest(defragment))] : []),
       ];
     }),
+  ),
 };

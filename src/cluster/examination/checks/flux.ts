@@ -1,16 +1,16 @@
 import { groupBy } from "es-toolkit";
 import { listExpectedComponents } from "../../../manifests/platform/components.ts";
 import { FLUX_NAMESPACE } from "../../../manifests/platform/flux-controller.ts";
-import type { Check } from "../check.ts";
-import { criticalFinding, type Finding, warningFinding } from "../../../manifests/read/finding.ts";
 import { type FluxObject, fluxObjects } from "../../../manifests/read/objects/flux-objects.ts";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
+import { critical, suggest, warning } from "../advice.ts";
+import { type FindingBody, onCluster, type Rule } from "../rule.ts";
 
-export const flux: Check = {
+export const flux: Rule = {
   id: "flux",
   title: "Flux has fetched and applied the latest commit",
   explainSkip: ({ castle }) => castle.gitops === undefined && "castle.yaml has no gitops section",
-  judge: ({ castle, objects, git }) => {
+  diagnose: onCluster(({ castle, objects, git }) => {
     if (castle.gitops === undefined) return [];
     if (objects.unreachable !== undefined) return { unknown: objects.unreachable };
     const unread = objects.unread.get("GitRepository") ?? objects.unread.get("Kustomization");
@@ -37,11 +37,11 @@ export const flux: Check = {
     if (findings.length === 0 && git?.unreachable !== undefined)
       return { unknown: `Git: ${git.unreachable}` };
     return findings;
-  },
+  }),
 };
 
 /** All sources track one repository, so a fetch error is reported once. */
-function oncePerMessage(findings: readonly Finding[]): readonly Finding[] {
+function oncePerMessage(findings: readonly FindingBody[]): readonly FindingBody[] {
   return Object.entries(groupBy(findings, ({ message }) => message)).flatMap(
     ([message, [first, ...more]]) => {
       if (first === undefined) return [];
@@ -61,8 +61,8 @@ function checkSource(
   object: string,
   source: FluxObject | undefined,
   { wanted, fetched }: GitState,
-): readonly Finding[] {
-  if (source === undefined) return [criticalFinding(object, "it does not exist", "castle up")];
+): readonly FindingBody[] {
+  if (source === undefined) return [critical(object, "it does not exist", suggest("castle up"))];
   const { verdict, revision, suspended } = source;
   if (verdict.kind === "false") return [notReadyFinding(object, verdict.words)];
   // A release refreshes only one source. The others catch up at their next interval.
@@ -76,21 +76,21 @@ function checkKustomization(
   object: string,
   kustomization: FluxObject | undefined,
   source: FluxObject | undefined,
-): readonly Finding[] {
-  if (kustomization === undefined) return [criticalFinding(object, "it does not exist", "castle up")];
+): readonly FindingBody[] {
+  if (kustomization === undefined) return [critical(object, "it does not exist", suggest("castle up"))];
   if (kustomization.verdict.kind === "false") return [notReadyFinding(object, kustomization.verdict.words)];
   return kustomization.revision === source?.revision
     ? []
     : [outdatedFinding(object, kustomization.revision, source?.revision)];
 }
 
-function notReadyFinding(object: string, words: string): Finding {
-  return criticalFinding(object, `it is not Ready: ${words}`, "castle doctor");
+function notReadyFinding(object: string, words: string): FindingBody {
+  return critical(object, `it is not Ready: ${words}`, suggest("castle doctor"));
 }
 
-function outdatedFinding(object: string, has: string | undefined, wanted: string | undefined): Finding {
+function outdatedFinding(object: string, has: string | undefined, wanted: string | undefined): FindingBody {
   const message = `its revision is ${has ?? "none"}, expected ${wanted ?? "none"}`;
-  return warningFinding(object, message, "castle reconcile");
+  return warning(object, message, suggest("castle reconcile"));
 }
 
 function indexByName(

@@ -1,26 +1,26 @@
-import type { Check } from "../check.ts";
-import { criticalFinding, type Finding, warningFinding } from "../../../manifests/read/finding.ts";
+import { critical, suggest, warning } from "../advice.ts";
+import { type FindingBody, onCluster, type Rule } from "../rule.ts";
 
-export const nodesReady: Check = {
+export const nodesReady: Rule = {
   id: "nodes-ready",
   title: "Every node in castle.yaml is registered, Ready and schedulable",
-  judge: ({ castle, cluster }) => {
+  diagnose: onCluster(({ castle, cluster }) => {
     if (cluster.unreachable !== undefined) return { unknown: cluster.unreachable };
-    return castle.nodes.flatMap(({ name }): Finding[] => {
+    return castle.nodes.flatMap(({ name }): FindingBody[] => {
       const node = cluster.nodes.find((one) => one.name === name);
       if (node === undefined) {
-        return [criticalFinding(name, "it is not registered with Kubernetes", "castle up")];
+        return [critical(name, "it is not registered with Kubernetes", suggest("castle up"))];
       }
-      const findings: Finding[] = node.badConditions.map(({ type, message }) => ({
+      const findings: FindingBody[] = node.badConditions.map(({ type, message }) => ({
         severity: type === "Ready" ? "critical" : "warning",
         object: name,
         message: `${type === "Ready" ? "NotReady" : type}: ${message}`,
-        fix: `castle kubectl -- describe node ${name}`,
+        ...suggest(`castle kubectl -- describe node ${name}`),
       }));
-      const uncordon = `castle kubectl -- uncordon ${name}`;
+      const uncordon = suggest(`castle kubectl -- uncordon ${name}`);
       if (node.unschedulable)
-        findings.push(warningFinding(name, "it is cordoned and accepts no new pods", uncordon));
+        findings.push(warning(name, "it is cordoned and accepts no new pods", uncordon));
       return findings;
     });
-  },
+  }),
 };

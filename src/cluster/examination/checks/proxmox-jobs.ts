@@ -1,15 +1,16 @@
 import { getLab } from "../../../spec/lab.ts";
-import { warningFinding } from "../../../manifests/read/finding.ts";
-import type { Check } from "../check.ts";
+import { warning } from "../advice.ts";
+import { onCluster, type Rule } from "../rule.ts";
 
-export const proxmoxJobs: Check = {
+export const proxmoxJobs: Rule = {
   id: "proxmox-jobs",
   title: "The machines have their jobs in Proxmox, and replication works",
   appliesTo: ({ castle, machineProblems }) =>
     machineProblems !== undefined && castle.hypervisor.kind !== "none" && getLab(castle) === undefined,
   explainSkip: ({ machineProblems }) => machineProblems === "unknown" && "the hypervisor did not report them",
-  judge: ({ machineProblems = [] }) =>
+  diagnose: onCluster(({ machineProblems = [] }) =>
     machineProblems === "unknown"
       ? []
-      : machineProblems.map(({ node, message, hint }) => warningFinding(node, message, hint)),
+      : machineProblems.map(({ node, message, hint }) => warning(node, message, hint)),
+  ),
 };

@@ -1,11 +1,11 @@
 import { majority } from "../../infrastructure/quorum/quorum-status.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
 import { controlPlanes } from "../../../spec/control-planes.ts";
-import { warningFinding } from "../../../manifests/read/finding.ts";
-import type { Check } from "../check.ts";
+import { warning } from "../advice.ts";
+import { onCluster, type Rule } from "../rule.ts";
 
 /** A placement that castle.yaml itself asks for is no finding: `castle validate` warns about that. */
-export const quorumHosts: Check = {
+export const quorumHosts: Rule = {
   id: "quorum-hosts",
   title: "etcd keeps its quorum if one host fails",
   appliesTo: ({ castle, hosts }) =>
@@ -15,7 +15,7 @@ export const quorumHosts: Check = {
     if (planned !== undefined) return `castle.yaml places the quorum on ${planned}`;
     return hosts === "unknown" && "the hypervisor did not report where the machines are";
   },
-  judge: ({ castle, hosts }) => {
+  diagnose: onCluster(({ castle, hosts }) => {
     const planes = controlPlanes(castle);
     const locate = ({ name, host }: CastleNode) =>
       (hosts === "unknown" ? undefined : hosts?.get(name)) ?? host;
@@ -26,8 +26,8 @@ export const quorumHosts: Check = {
       .filter((node) => locate(node) !== node.host)
       .map((node) => `VM ${node.vmid} to ${node.host}`);
     const message = `it runs ${there.map(({ name }) => name).join(", ")}, so etcd loses its quorum if this host fails`;
-    return [warningFinding(host, message, `in Proxmox, migrate ${moves.join(", and ")}`)];
-  },
+    return [warning(host, message, `in Proxmox, migrate ${moves.join(", and ")}`)];
+  }),
 };
 
 function findQuorumHost(

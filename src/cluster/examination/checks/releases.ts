@@ -1,20 +1,20 @@
 import { hasLabels, isTerminating } from "../../../clients/kubernetes/model/meta.ts";
 import { Pods } from "../../../clients/kubernetes/model/pod.ts";
 import { SITE, siteNamespace } from "../../../manifests/platform/site-names.ts";
-import type { Check } from "../check.ts";
-import { type Finding, warningFinding } from "../../../manifests/read/finding.ts";
 import { selectObjects } from "../../../manifests/read/objects/live-objects.ts";
 import { podTemplates } from "../../../manifests/read/objects/pods.ts";
 import { objectName } from "../../../manifests/read/objects/manifest.ts";
+import { suggest, warning } from "../advice.ts";
+import { type FindingBody, onCluster, type Rule } from "../rule.ts";
 
-const FIX = "castle reconcile";
+const FIX = suggest("castle reconcile");
 
-export const releases: Check = {
+export const releases: Rule = {
   id: "releases",
   title: "Every site runs the release specified in Git",
   explainSkip: ({ castle }) =>
     (castle.gitops === undefined || (castle.sites ?? []).length === 0) && "castle.yaml has no sites",
-  judge: ({ castle, git, objects }) => {
+  diagnose: onCluster(({ castle, git, objects }) => {
     if (castle.gitops === undefined || git === undefined) return [];
     if (git.unreachable !== undefined) return { unknown: git.unreachable };
     if (objects.unreachable !== undefined) return { unknown: objects.unreachable };
@@ -22,13 +22,13 @@ export const releases: Check = {
     if (unread !== undefined) return { unknown: unread };
     const templates = podTemplates(objects.objects);
     const pods = selectObjects(objects.objects, Pods).filter((pod) => !isTerminating(pod));
-    return (castle.sites ?? []).flatMap(({ name }): Finding[] => {
+    return (castle.sites ?? []).flatMap(({ name }): FindingBody[] => {
       const wanted = git.images.get(name);
       if (wanted === undefined) return [];
       const namespace = siteNamespace(name);
       const deployment = `Deployment ${namespace}/${SITE}`;
       const template = templates.find(({ manifest }) => objectName(manifest) === deployment);
-      if (template === undefined) return [warningFinding(deployment, "it does not exist", FIX)];
+      if (template === undefined) return [warning(deployment, "it does not exist", FIX)];
       const own = pods.filter(
         ({ manifest }) => manifest.namespace === namespace && hasLabels(manifest.labels, template.labels),
       );
@@ -36,10 +36,10 @@ export const releases: Check = {
         const runs = spec.containers.find((one) => one.name === SITE)?.image;
         if (runs === wanted) return [];
         const message = `it runs ${runs ?? "nothing"}, but Git specifies ${wanted}`;
-        return [warningFinding(objectName(manifest), message, FIX)];
+        return [warning(objectName(manifest), message, FIX)];
       };
       const findings = findWrongRelease(template);
       return findings.length > 0 ? findings : own.flatMap(findWrongRelease);
     });
-  },
+  }),
 };

@@ -1,23 +1,24 @@
-import { criticalFinding } from "../../../manifests/read/finding.ts";
-import type { Check } from "../check.ts";
 import { CONTROL_PLANE_COMPONENTS, staticPodName } from "../control-plane-pods.ts";
 import { reachableControlPlanes } from "../examination.ts";
+import { critical, suggest } from "../advice.ts";
+import { needsControlPlanes, onCluster, type Rule } from "../rule.ts";
 
-export const staticPods: Check = {
+export const staticPods: Rule = {
   id: "static-pods",
   title: "The API server, controller manager and scheduler are ready on every control plane",
-  requires: "control planes",
-  judge: (examination) =>
+  unknown: needsControlPlanes,
+  diagnose: onCluster((examination) =>
     reachableControlPlanes(examination).flatMap(({ node, staticPods: pods }) =>
       CONTROL_PLANE_COMPONENTS.flatMap((component) => {
         const pod = pods.find(({ id }) => id.includes(component));
         const hangs = component === "kube-apiserver" && examination.hangingApiServers.includes(node.name);
         const message = describeFailure(pod, hangs);
         if (message === undefined) return [];
-        const fix = `castle talosctl -- -n ${node.address} containers -k`;
-        return criticalFinding(staticPodName(node, component), message, fix);
+        const fix = suggest(`castle talosctl -- -n ${node.address} containers -k`);
+        return critical(staticPodName(node, component), message, fix);
       }),
     ),
+  ),
 };
 
 function describeFailure(pod: { readonly ready: boolean } | undefined, hangs: boolean): string | undefined {

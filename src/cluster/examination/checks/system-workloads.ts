@@ -1,7 +1,5 @@
 import type { Network } from "../../../spec/castle.ts";
-import type { Check } from "../check.ts";
 import type { ClusterExamination } from "../examination.ts";
-import { criticalFinding, type Finding } from "../../../manifests/read/finding.ts";
 import {
   describeReadiness,
   findSystemWorkload,
@@ -12,6 +10,8 @@ import {
   type SystemWorkload,
 } from "../pod-network.ts";
 import { objectName } from "../../../manifests/read/objects/manifest.ts";
+import { critical, suggest } from "../advice.ts";
+import { type FindingBody, onCluster, type Rule } from "../rule.ts";
 
 const CILIUM_OPERATOR = "cilium-operator";
 
@@ -34,15 +34,15 @@ export function listSystemWorkloads(
   ];
 }
 
-export const systemWorkloads: Check = {
+export const systemWorkloads: Rule = {
   id: "system-workloads",
   title: "The pod network, Services and cluster DNS are ready",
-  judge: ({ castle: { network }, cluster }) => {
+  diagnose: onCluster(({ castle: { network }, cluster }) => {
     if (cluster.unreachable !== undefined) return { unknown: cluster.unreachable };
     if (lacksNetwork(network, cluster)) {
-      return [criticalFinding(POD_NETWORK, "no CNI is running", INSTALL_NETWORK)];
+      return [critical(POD_NETWORK, "no CNI is running", INSTALL_NETWORK)];
     }
-    return listSystemWorkloads(network, cluster).flatMap((workload): Finding | [] => {
+    return listSystemWorkloads(network, cluster).flatMap((workload): FindingBody | [] => {
       const { kind, namespace, name, ready, wanted } = workload;
       // The Cilium chart requests two operators, but each node can run only one.
       const possible = name === CILIUM_OPERATOR ? Math.min(wanted, cluster.nodes.length) : wanted;
@@ -51,8 +51,8 @@ export const systemWorkloads: Check = {
         severity: ready === 0 ? "critical" : "warning",
         object: objectName(workload),
         message: describeReadiness(workload),
-        fix: `castle kubectl -- -n ${namespace} describe ${kind.toLowerCase()} ${name}`,
+        ...suggest(`castle kubectl -- -n ${namespace} describe ${kind.toLowerCase()} ${name}`),
       };
     });
-  },
+  }),
 };

@@ -1,14 +1,14 @@
-import type { Check } from "../check.ts";
 import { reachableNodes } from "../examination.ts";
 import { apiAddress } from "../../../spec/control-planes.ts";
-import { criticalFinding } from "../../../manifests/read/finding.ts";
+import { critical, suggest } from "../advice.ts";
+import { needsNodes, onCluster, type Rule } from "../rule.ts";
 
-export const vipHolder: Check = {
+export const vipHolder: Rule = {
   id: "vip-holder",
   title: "Exactly one control plane holds the VIP",
-  requires: "nodes",
+  unknown: needsNodes,
   appliesTo: ({ castle }) => castle.network.vip !== undefined,
-  judge: (examination) => {
+  diagnose: onCluster((examination) => {
     const vip = apiAddress(examination.castle);
     const reachable = reachableNodes(examination);
     const holders = reachable.filter(({ addresses }) => addresses.includes(vip)).map(({ node }) => node.name);
@@ -21,11 +21,11 @@ export const vipHolder: Check = {
       if (candidates.length > 0)
         return { unknown: `${candidates.join(", ")} did not respond, and may hold it` };
       const message = "no node holds it; Talos takes up to 60 s to move it after a crash";
-      const fix = "castle kubeconfig --lan provides direct access to every control plane";
-      return [criticalFinding(`VIP ${vip}`, message, fix)];
+      const fix = suggest("castle kubeconfig --lan", " provides direct access to every control plane");
+      return [critical(`VIP ${vip}`, message, fix)];
     }
     const message = `${holders.length} nodes hold it: ${holders.join(", ")}`;
-    const fix = "castle doctor shows which machine responds to it on the LAN";
-    return [criticalFinding(`VIP ${vip}`, message, fix)];
-  },
+    const fix = suggest("castle doctor", " shows which machine responds to it on the LAN");
+    return [critical(`VIP ${vip}`, message, fix)];
+  }),
 };

@@ -1,20 +1,15 @@
 import { describeProtection, SELECTION_HINT } from "../../volumes/claim-text.ts";
 import type { ClaimState } from "../../volumes/documents.ts";
 import type { HostFolder } from "../../volumes/host-folders.ts";
-import {
-  criticalFinding,
-  type Finding,
-  type Verdict,
-  warningFinding,
-} from "../../../manifests/read/finding.ts";
-import type { Check } from "../check.ts";
 import type { Examination } from "../examination.ts";
+import { type Advice, critical, suggest, warning } from "../advice.ts";
+import { type FindingBody, onCluster, type Rule, type Verdict } from "../rule.ts";
 
 type DataExamination = Pick<Examination, "castle" | "at" | "volumes" | "backups">;
 
 const MAX_NAMED_CLAIMS = 5;
 
-export const volumeBackups: Check = {
+export const volumeBackups: Rule = {
   id: "volume-backups",
   title: "All data has a recent backup or is excluded, and none is known to be lost",
   appliesTo: ({ volumes }) => volumes !== undefined,
@@ -35,7 +30,7 @@ export const volumeBackups: Check = {
     }
     return [...groups].map(([text, claims]) => `${claims.join(", ")} (${text})`).join("; ") || undefined;
   },
-  judge: judgeData,
+  diagnose: onCluster(judgeData),
 };
 
 /** Whether backups protect the claims and the `hostPath` folders. With `backup: off`, only a loss is a finding. */
@@ -49,11 +44,11 @@ export function judgeData(examination: DataExamination): Verdict {
     ...losses,
     ...listOverdue(claims, castle.backup.maxAgeHours),
     ...claims.flatMap(({ claim, inconsistentDatabase: found }) =>
-      found === undefined ? [] : warningFinding(`Volume ${claim}`, found.message, found.hint),
+      found === undefined ? [] : warning(`Volume ${claim}`, found.message, found.hint),
     ),
     ...claims
       .filter(({ protection }) => protection === "unprotected")
-      .map((state) => warningFinding(`Volume ${state.claim}`, describeProtection(state, at), SELECTION_HINT)),
+      .map((state) => warning(`Volume ${state.claim}`, describeProtection(state, at), SELECTION_HINT)),
     ...hostFolders.filter(({ isExcluded }) => !isExcluded).map(describeHostFolder),
   ];
   const unknown = claims.find(({ protection }) => protection === "unknown");
@@ -61,10 +56,10 @@ export function judgeData(examination: DataExamination): Verdict {
   const cause =
     backups !== undefined && "unreachable" in backups ? backups.unreachable : (unknown.reason ?? "");
   if (findings.length === 0) return { unknown: cause };
-  return [...findings, warningFinding("Backups", `their state is unknown: ${cause}`, "castle backup list")];
+  return [...findings, warning("Backups", `their state is unknown: ${cause}`, suggest("castle backup list"))];
 }
 
-export function describeHostFolder({ workload, node, path }: HostFolder): Finding & { readonly fix: string } {
+export function describeHostFolder({ workload, node, path }: HostFolder): FindingBody & Advice {
   return {
     severity: "warning",
     object: `Workload ${workload}`,
@@ -77,14 +72,14 @@ function listClaims({ volumes }: DataExamination): readonly ClaimState[] {
   return volumes === undefined || "unreachable" in volumes ? [] : volumes.claims;
 }
 
-function listLosses(claims: readonly ClaimState[]): readonly Finding[] {
+function listLosses(claims: readonly ClaimState[]): readonly FindingBody[] {
   return claims.flatMap(({ claim, finding }) =>
-    finding === undefined ? [] : criticalFinding(`Volume ${claim}`, finding.message, finding.hint),
+    finding === undefined ? [] : critical(`Volume ${claim}`, finding.message, finding.hint),
   );
 }
 
 /** One finding for all claims without a backup, and one for those with an old one, because one command fixes them. */
-function listOverdue(claims: readonly ClaimState[], maxAgeHours: number): readonly Finding[] {
+function listOverdue(claims: readonly ClaimState[], maxAgeHours: number): readonly FindingBody[] {
   const overdue = claims.filter((state) => state.overdue === true && state.finding === undefined);
   const groups = new Map([
     ["no backup", overdue.filter(({ protection }) => protection === "selected")],
@@ -98,10 +93,13 @@ function listOverdue(claims: readonly ClaimState[], maxAgeHours: number): readon
     const names = states.slice(0, MAX_NAMED_CLAIMS).map(({ claim }) => claim);
     const more = states.length > names.length ? `, and ${states.length - names.length} more` : "";
     const [noun, verb] = states.length === 1 ? ["Volume", "has"] : ["Volumes", "have"];
-    return warningFinding(
+    return warning(
       `${noun} ${names.join(", ")}${more}`,
       `${verb} ${lack}`,
-      "castle backup; for data that needs none, set backup.volumes.exclude or backup: off in castle.yaml",
+      suggest(
+        "castle backup",
+        "; for data that needs none, set backup.volumes.exclude or backup: off in castle.yaml",
+      ),
     );
   });
 }

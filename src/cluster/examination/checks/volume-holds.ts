@@ -1,19 +1,20 @@
 import type { Hold } from "../../backup/volumes/holds.ts";
 import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
-import type { Check } from "../check.ts";
-import type { Finding } from "../../../manifests/read/finding.ts";
+import { type Advice, suggest } from "../advice.ts";
+import { type FindingBody, onCluster, type Rule } from "../rule.ts";
 
 const UNREAD = { unreachable: "the claims were not read" };
 
-export const volumeHolds: Check = {
+export const volumeHolds: Rule = {
   id: "volume-holds",
   title: "No volume waits for an unfinished command",
   appliesTo: ({ volumes }) => volumes !== undefined,
-  judge: ({ volumes = UNREAD }) =>
+  diagnose: onCluster(({ volumes = UNREAD }) =>
     "unreachable" in volumes ? { unknown: volumes.unreachable } : volumes.holds.map(describeHold),
+  ),
 };
 
-export function describeHold({ claim, command, recovery }: Hold): Finding & { readonly fix: string } {
+export function describeHold({ claim, command, recovery }: Hold): FindingBody & Advice {
   return {
     severity: "critical",
     // With the claim's own name, the doctor would hide this behind its finding that the claim is pending.
@@ -21,6 +22,6 @@ export function describeHold({ claim, command, recovery }: Hold): Finding & { re
     message: recovery
       ? "its pods cannot start until its data is restored"
       : "its pods are stopped for a command that is running or was interrupted",
-    fix: command || "castle up",
+    ...suggest(command || "castle up"),
   };
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { object, platformDoctorInput } from "../../../../test/fixtures/examination/platform.ts";
-import { diagnose } from "../diagnose.ts";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
+import { diagnose } from "../../../../test/fixtures/examination/diagnose.ts";
 
 /** In the scheduler's own words. */
 const REFUSAL = {

@@ -6,8 +6,8 @@ import { platformCastle } from "../../../../test/fixtures/examination/platform.t
 import { smallSources } from "../../../../test/fixtures/platform-sources.ts";
 import { renderOverrides } from "../../platform/overrides.ts";
 import { renderPlatform } from "../../../../test/fixtures/render-platform.ts";
-import { diagnose } from "../../../cluster/examination/diagnose.ts";
 import { readPath } from "./read.ts";
+import { diagnose } from "../../../../test/fixtures/examination/diagnose.ts";
 
 const folders: string[] = [];
 afterEach(() => {

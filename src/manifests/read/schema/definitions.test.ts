@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { FLUX_RELEASE, listPinnedModules } from "../../../../scripts/platform-modules.ts";
+import { diagnoseAmong } from "../../../cluster/examination/diagnose.ts";
 import { refusedObject } from "../../../cluster/examination/rules/refused-object.ts";
 import type { ManifestInput } from "../objects/input.ts";
 import { readYaml } from "../objects/manifest.ts";
@@ -12,8 +13,7 @@ function read(yaml: string) {
 }
 
 function check(yaml: string, more: Partial<ManifestInput> = {}): string {
-  return refusedObject
-    .diagnose({ manifests: read(yaml), others: [], ...more })
+  return diagnoseAmong([refusedObject], { manifests: read(yaml), others: [], ...more })
     .map(({ severity, message }) => `${severity} ${message}`)
     .join("\n");
 }
@@ -70,7 +70,7 @@ describe("the platform's definitions", () => {
 
   test("do not repeat a value that fails a pattern", () => {
     const manifests = read(repository("interval: 1h, url: me:hunter2@git.lan"));
-    const found = JSON.stringify(refusedObject.diagnose({ manifests, others: [] }));
+    const found = JSON.stringify(diagnoseAmong([refusedObject], { manifests, others: [] }));
     expect(found).toContain("spec.url");
     expect(found).not.toContain("hunter2");
   });

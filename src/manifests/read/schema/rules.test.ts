@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { diagnoseAmong } from "../../../cluster/examination/diagnose.ts";
 import { refusedObject } from "../../../cluster/examination/rules/refused-object.ts";
 import { readYaml } from "../objects/manifest.ts";
 import { typeRules } from "./rules.ts";
@@ -7,7 +8,7 @@ import { kubernetesSchema } from "./schema.ts";
 function check(yaml: string): string[] {
   const input = readYaml(yaml, "a.yaml");
   expect(input.manifests).toHaveLength(1);
-  return refusedObject.diagnose(input).map(({ severity, message }) => `${severity} ${message}`);
+  return diagnoseAmong([refusedObject], input).map(({ severity, message }) => `${severity} ${message}`);
 }
 
 const object = (apiVersion: string, kind: string, rest: string, metadata = "name: mail") =>

@@ -1,6 +1,6 @@
 import { describe, expect, it, test } from "vitest";
-import { diagnose } from "../../../cluster/examination/diagnose.ts";
 import { readYaml } from "../objects/manifest.ts";
+import { diagnose } from "../../../../test/fixtures/examination/diagnose.ts";
 
 function judged(yaml: string): string[] {
   return diagnose(readYaml(yaml, "a.yaml"))

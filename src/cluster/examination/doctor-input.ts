@@ -1,5 +1,5 @@
-import type { DoctorInput } from "../../cluster/examination/rule.ts";
-import type { Examination } from "../../cluster/examination/examination.ts";
+import type { DoctorInput } from "./rule.ts";
+import type { Examination } from "./examination.ts";
 import type { ClusterObjects } from "../../manifests/read/objects/cluster-objects.ts";
 
 /** The input for a running cluster. If its Kubernetes API does not respond, node data may still be available. */
