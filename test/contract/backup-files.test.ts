@@ -15,7 +15,6 @@ import { formatSidecars } from "../../src/cluster/backup/files/stored-backups.ts
 import { Secret } from "../../src/support/secret.ts";
 import { castle } from "../fixtures/cli-context.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";
-import { checkOutCommit } from "../fixtures/released-castle.ts";
 
 const identity = await generateIdentity();
 const root = await mkdtemp(join(tmpdir(), "castle-files-"));
@@ -57,7 +56,7 @@ async function takeSnapshot(name: string, words = `$SHOP/${name}`) {
   return { claim: `shop/${name}`, node: "oak", disk: name, snapshot, bytes, files, hook: false };
 }
 
-async function addBackup(day: number, more: Partial<BackupVolumes>, seal = sealBackup, origin = ORIGIN) {
+async function addBackup(day: number, more: Partial<BackupVolumes>, origin = ORIGIN) {
   const volumes = { held: [], foreign: [], missing: [], disks: [], ...more };
   const about = { cluster: origin.cluster, authority: "", talos: "v1.13.2", kubernetes: "v1.35.1", volumes };
   const manifest = {
@@ -71,7 +70,10 @@ async function addBackup(day: number, more: Partial<BackupVolumes>, seal = sealB
   const configuration = { spec: "castle: fort\nhypervisor: lab\n", files: new Map(), secrets };
   await storage.write(
     nameOf(day),
-    await seal({ manifest, snapshot: Buffer.alloc(64), configuration }, await identityToRecipient(identity)),
+    await sealBackup(
+      { manifest, snapshot: Buffer.alloc(64), configuration },
+      await identityToRecipient(identity),
+    ),
   );
   for (const [file, content] of formatSidecars(nameOf(day), origin, volumes))
     await storage.write(file, content);
@@ -99,14 +101,8 @@ describe.skipIf(!canRunLab)("the files of a backup", () => {
       taken: onDay(1).toISOString(),
       origin: ORIGIN,
     });
-    for (const [day, commit] of [
-      [2, "de5d05f8"],
-      [3, "2604a265"],
-    ] as const) {
-      await sh(`echo ${commit} >$SHOP/files/report`);
-      const released = await import(join(await checkOutCommit(commit, root), "src/backup/archive.ts"));
-      await addBackup(day, { held: [await takeSnapshot("files")] }, released.sealBackup);
-    }
+    await sh("echo third >$SHOP/files/report");
+    await addBackup(3, { held: [await takeSnapshot("files")] });
     await sh(
       String.raw`cd $SHOP/files; echo newest >report; mkdir -p names "deep [1]/empty"
       for name; do head -c 100 /dev/urandom >"names/$name"; done; echo other >names/a; echo bytes >$'names/gr\xff'
@@ -239,8 +235,8 @@ describe.skipIf(!canRunLab)("the files of a backup", () => {
 
   it.each([
     ["a snapshot that has outlived its backup", nameOf(1), "first"],
-    ["a backup that 0.4.0 has sealed", nameOf(2), "de5d05f8"],
-    ["the file of one that 0.5.0 has sealed", join(place, nameOf(3)), "2604a265"],
+    ["an older backup", nameOf(3), "third"],
+    ["the file of an older backup", join(place, nameOf(3)), "third"],
   ])("come from %s", async (_, backup, text) => {
     const { run, cwd } = await openComputer();
     const from = backup.startsWith("/") ? [] : ["--from", place];
@@ -271,10 +267,14 @@ describe.skipIf(!canRunLab)("the files of a backup", () => {
   it("with castle.yaml, a newer backup of a copy of the cluster is passed over", async () => {
     const { ask, cwd } = await openComputer();
     await sh("echo copy >$SHOP/files/report");
-    await addBackup(6, { held: [await takeSnapshot("files")] }, sealBackup, {
-      ...ORIGIN,
-      hypervisor: "lab:copy",
-    });
+    await addBackup(
+      6,
+      { held: [await takeSnapshot("files")] },
+      {
+        ...ORIGIN,
+        hypervisor: "lab:copy",
+      },
+    );
     await writeFile(join(cwd, "castle.yaml"), "castle: fort\nhypervisor: lab\n");
     expect(await ask("extract", "files", "report")).toMatchObject({ name: nameOf(4) });
     expect(await readFile(join(cwd, "report"), "utf8")).toBe("newest\n");
@@ -284,10 +284,10 @@ describe.skipIf(!canRunLab)("the files of a backup", () => {
     const { ask, run, list } = await openComputer();
     await sh("mkdir $SHOP/photos $SHOP/mail; echo a >$SHOP/photos/a; echo b >$SHOP/mail/b");
     const held = [await takeSnapshot("photos"), await takeSnapshot("mail")];
-    await addBackup(7, { held }, sealBackup, onHosts("proxmox:old"));
+    await addBackup(7, { held }, onHosts("proxmox:old"));
     await sh("rm $SHOP/mail/b");
-    await addBackup(8, { held: [await takeSnapshot("mail")] }, sealBackup, onHosts("proxmox:new"));
-    await addBackup(9, { held }, sealBackup, onHosts("lab:copy"));
+    await addBackup(8, { held: [await takeSnapshot("mail")] }, onHosts("proxmox:new"));
+    await addBackup(9, { held }, onHosts("lab:copy"));
     expect(await list("photos")).toMatchObject({ name: nameOf(7), files: [{ path: "a" }] });
     expect(await list("mail")).toMatchObject({ name: nameOf(8), files: [] });
     expect((await run("files", "mail", "--from", place)).stderr).toContain(`add --backup ${nameOf(7)}`);

@@ -19,7 +19,6 @@ import {
   now,
   startInfisical,
 } from "../fixtures/checkouts.ts";
-import { importReleasedCli } from "../fixtures/released-castle.ts";
 
 beforeEach(createRoot);
 
@@ -113,10 +112,12 @@ describe.each(["a file", "Infisical"])("a replaced value in %s", (kind) => {
   });
 
   it("of 0.5.0 stays readable without a history, and does not block the backup schedule", async () => {
-    const [{ laptop, add }, released] = [await createTeam(""), await importReleasedCli("2604a265", locate())];
+    const { laptop, add } = await createTeam("");
     const values = [1, 2, 3, 4].map(() => randomBytes(270_000).toString("base64"));
-    const copies = [];
-    for (const value of values) copies.push((await laptop.set("A", value, released)).former);
+    // That release kept each replaced value in the store, under a name like these.
+    const copies = values.map((_, index) => `A-former-20260501T00000${index}Z`);
+    for (const [index, former] of ["a", ...values.slice(0, 3)].entries())
+      await laptop.put({ [`value-${copies[index]}`]: former, "value-A": values[index] ?? "" });
     const last = (await laptop.set("A", "small")).former;
     expect((await laptop.get(last)) === values[3]).toBe(true);
     await laptop.set("A", values[3] ?? "");

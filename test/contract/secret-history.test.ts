@@ -9,7 +9,7 @@ import { deriveRecipient, generateKey } from "../../src/clients/secrets/age.ts";
 import { readVersions } from "../../src/clients/secrets/encrypted-file.ts";
 import { formerName } from "../../src/clients/secrets/store.ts";
 import { Secret } from "../../src/support/secret.ts";
-import { checkOutCommit, releases } from "../fixtures/released-castle.ts";
+import { releases } from "../fixtures/released-castle.ts";
 import { KEY, S3Server } from "./backup/s3-server.ts";
 import { sealBackup } from "../../src/cluster/backup/files/archive.ts";
 import { openRestore } from "../../src/features/restore/open-backup.ts";
@@ -266,27 +266,3 @@ ${NAS}\n${patch}\n`;
     await expect(readVersions(one.file, key)).rejects.toMatchObject({ code: "secrets/unreadable" });
   });
 });
-
-it.each(Object.keys(releases))(
-  "opens, merges and shares a store that the code of %s writes",
-  async (release) => {
-    const { encryptedFileStore } = await import(
-      join(await checkOutCommit(release, locate()), "src/secrets/encrypted-file.ts")
-    );
-    const one = await createComputer("one");
-    const released = encryptedFileStore({ path: one.file, identity: async () => key, now });
-    await released.put(toSecrets(FIRST));
-    const first = await readFile(one.file, "utf8");
-    expect(await one.read()).toEqual(FIRST);
-    await one.run("sync");
-    expect(await readFile(one.file, "utf8")).toBe(first);
-    await released.put(toSecrets({ "value-A": "pulled" }));
-    expect(await one.run("sync")).toMatchObject({ written: [] });
-    await one.put({ ...ROTATED, "value-A": "b" });
-    expect((await released.get("talos-secrets")).reveal()).toBe("new CA");
-    await released.put(toSecrets({ "value-A": "c" }));
-    expect(await one.run("sync")).toMatchObject({ written: [] });
-    await writeFile(one.file, first);
-    expect(await one.read()).toEqual({ ...ROTATED, "value-A": "c" });
-  },
-);

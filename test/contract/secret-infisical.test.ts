@@ -1,15 +1,16 @@
-import { rm } from "node:fs/promises";
+import { rm, cp, mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { armor } from "age-encryption";
 import { beforeEach, describe, expect, it } from "vitest";
 import { openBackupStorage } from "../../src/cluster/backup/open-storage.ts";
 import { fetchSecrets } from "../../src/cluster/secrets/current-secrets.ts";
 import { openSecretStore } from "../../src/cluster/secrets/secret-store.ts";
 import { writeInfisicalSettings } from "../fixtures/infisical-settings.ts";
 import { recordRecipient, resolveRecipients } from "../../src/cluster/backup/take/recipients.ts";
-import { deriveRecipient } from "../../src/clients/secrets/age.ts";
+import { deriveRecipient, encryptAge } from "../../src/clients/secrets/age.ts";
 import { readAllSecrets } from "../../src/clients/secrets/store.ts";
-import { importReleasedCli } from "../fixtures/released-castle.ts";
 import { createRoot, locate, FIRST, key, ROTATED, startInfisical, toSecrets } from "../fixtures/checkouts.ts";
+import { locateReleased } from "../fixtures/released-files.ts";
 
 beforeEach(createRoot);
 
@@ -138,16 +139,17 @@ describe("a write that Infisical does not accept", () => {
   });
 
   it("no longer blocks the queue of 0.5.0, whose values read as before", async () => {
-    const [{ add }, released] = [await startInfisical(), await importReleasedCli("2604a265", locate())];
+    const locateFile = (name: string) => locateReleased("2604a265", `infisical/${name}.json`);
+    await cp(locateFile("vault"), locate("server/vault.json"));
+    const { add } = await startInfisical();
     const [laptop, other] = [await add("laptop"), await add("other")];
-    await laptop.put(FIRST);
-    const lookalike = 'castle-json:" a "';
-    await laptop.set("STORED", lookalike, released);
-    await laptop.set("TRIMMED", "pass word ", released);
-    await laptop.set("MANIFESTS", LARGE, released);
-    const { former } = await laptop.set("MANIFESTS", "small", released);
-    await laptop.set("QUEUED", lookalike, released);
-    await laptop.set("SPACE", " a ", released);
+    await mkdir(join(laptop.cwd, ".castle/fort"), { recursive: true });
+    for (const name of ["secrets-copy", "secrets-waiting"]) {
+      const text = (await readFile(locateFile(name), "utf8")).replace("LARGE", LARGE);
+      const sealed = await encryptAge(text, await deriveRecipient(key));
+      await writeFile(join(laptop.cwd, `.castle/fort/${name}.age`), armor.encode(sealed));
+    }
+    const [lookalike, former] = ['castle-json:" a "', "MANIFESTS-former-20270110T064829Z"];
     expect(await other.get("QUEUED")).toBe("secrets/no-value");
 
     const { hint } = await laptop.run("sync");

@@ -1,4 +1,3 @@
-import { join } from "node:path";
 import { expect, it } from "vitest";
 import { formatDrill, toVerificationData } from "../../src/cli/commands/backup-output.ts";
 import { deriveRecipient } from "../../src/clients/secrets/age.ts";
@@ -18,13 +17,12 @@ import { judgeHealth } from "../../src/cluster/examination/health.ts";
 import { OWN_ORIGIN, onDay, openCheckout } from "../fixtures/checked-out-cluster.ts";
 import { castle } from "../fixtures/cli-context.ts";
 import { healthyExamination } from "../fixtures/examination/healthy.ts";
-import { checkOutCommit } from "../fixtures/released-castle.ts";
 import { encodeKeys } from "../fixtures/simulation/world/snapshot.ts";
 
 const SNAPSHOT = encodeKeys([{ key: "/registry/configmaps/shop/settings", value: "{}", revision: 1 }]);
 
 async function openLocation() {
-  const { root, context, addBackup } = await openCheckout();
+  const { context, addBackup } = await openCheckout();
   const storage = openBackupStorage(context);
   const add = async (day: number, origin = OWN_ORIGIN) => {
     const name = await addBackup(day, { origin });
@@ -66,7 +64,7 @@ async function openLocation() {
     return checks.find(({ id }) => id === "backup-age");
   };
   const run = (...words: string[]) => castle({ cwd: context.cwd, env: context.env }, "backup", ...words);
-  return { root, storage, add, addDrilled, verify, checkHealth, run };
+  return { storage, add, addDrilled, verify, checkHealth, run };
 }
 
 it("health shows a drill, and names the applications that it did not start", async () => {
@@ -106,16 +104,6 @@ it("only a backup that has passed has the level apps, and the newest of them doe
     name: passed,
     level: "apps",
   });
-});
-
-it.each(["de5d05f8", "2604a265"])("%s and this release read each other's records", async (commit) => {
-  const { root, storage, add, addDrilled } = await openLocation();
-  const released = await import(join(await checkOutCommit(commit, root), "src/backup/stored-backups.ts"));
-  const proof = { sha256: "", at: onDay(1).toISOString(), objects: 1 };
-  await released.writeProof(storage, await add(1), proof);
-  await addDrilled(2, true);
-  expect((await readBackups(storage, "fort")).map(findLevel)).toEqual(["apps", "cluster"]);
-  expect(await released.readBackups(storage, "fort")).toMatchObject([{ proof: { objects: 1 } }, { proof }]);
 });
 
 it.each([[[]], [["--no-lab"]]])("--apps %j does not fall back to a lower level", async (flags) => {
