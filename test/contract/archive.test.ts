@@ -55,9 +55,10 @@ test("castle runs in the Node.js of the archive, which it also uses for its own 
   expect((await run(program, ["--version"], env)).stderr).toBe(join(root, "libexec/node/node"));
 });
 
-test("it has both licenses, adds only castle to a PATH, and belongs to root", async () => {
+test("it has all licenses, adds only castle to a PATH, and belongs to root", async () => {
   expect(await readFile(join(root, "LICENSE"), "utf8")).toContain("Apache License");
   expect(await readFile(join(root, "libexec/node/LICENSE"), "utf8")).toContain("Node.js contributors");
+  expect(await readFile(join(root, "THIRD-PARTY-LICENSES.txt"), "utf8")).toContain("\nzod ");
   expect(await readdir(join(root, "bin"))).toEqual(["castle"]);
   const { stdout } = await execa("tar", ["-tvzf", archive], { lines: true });
   expect(stdout.filter((line) => !/^[d-]rw.r-.r-. 0\/0 /.test(line))).toEqual([]);

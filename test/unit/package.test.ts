@@ -1,5 +1,5 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { appendFile, mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join, relative, resolve } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -87,6 +87,23 @@ test("the package holds the build, parts, examples and docs; `files` of package.
   expect(needed.filter((file) => !existsSync(join(unpacked, file)))).toEqual(["examples/blog/.gitignore"]);
 });
 
+test("the package has the license of each library in its bundles", () => {
+  const text = readBuilt(unpacked, "THIRD-PARTY-LICENSES.txt").toString();
+  const maps = listFiles(join(unpacked, "dist")).filter((file) => file.endsWith(".js.map"));
+  const names = maps.flatMap(
+    (file) =>
+      readBuilt(unpacked, file)
+        .toString()
+        .match(/(?<=node_modules\/)(?:@[^/]+\/)?\w[^/]*/g) ?? [],
+  );
+  expect(names).toContain("zod");
+  // Only the dashboard has Preact.
+  expect([...new Set(names), "preact"].filter((name) => !text.includes(`\n${name} `))).toEqual([]);
+  for (const file of ["preact/LICENSE", "es-toolkit/NOTICE"])
+    expect(text).toContain(readFileSync(join(ROOT, "node_modules", file), "utf8").trim());
+  expect(text).not.toContain("\nvitest ");
+});
+
 test("the package and a checkout use the same parts", async () => {
   const [packed, own] = await Promise.all(
     [unpacked, ROOT].map((root) =>
@@ -125,4 +142,16 @@ test("a build outside Git differs only in the commit, so that a new commit resta
   expect(changed).toEqual(["commit.txt"]);
   const { stdout } = await run("node", ["bin/castle.js", "--version"], { cwd: checkout });
   expect(stdout.trim()).toBe(manifest.version);
+});
+
+test("the build fails for a library without a license text", async () => {
+  const library = join(checkout, "dashboard/node_modules/bare");
+  await mkdir(library, { recursive: true });
+  await writeFile(
+    join(library, "package.json"),
+    JSON.stringify({ name: "bare", version: "1.0.0", license: "MIT" }),
+  );
+  await writeFile(join(library, "index.js"), "console.log(1);");
+  await appendFile(join(checkout, "dashboard/app.tsx"), 'import "bare";');
+  await expect(run("node", ["scripts/bundle.js"], { cwd: checkout })).rejects.toThrow("bare 1.0.0 (MIT)");
 });
