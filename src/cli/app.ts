@@ -139,7 +139,11 @@ export const app = buildApplication(root, {
 });
 
 /** Runs the command, or prints why it cannot run. */
-export async function runWords(context: CommandLine, words: readonly string[], refusal?: CastleError) {
+export async function runWords(
+  context: CommandLine,
+  words: readonly string[],
+  refusal?: CastleError,
+): Promise<void> {
   const explain = async (cause: unknown) =>
     (await import("./usage-error.ts")).toUsageError(root, words, cause);
   const error = refusal ?? (await run(app, words, { ...context, runWords }).catch(explain));

@@ -46,8 +46,13 @@ export function listCommands(
   });
 }
 
+export interface SplitWords {
+  readonly own: readonly string[];
+  readonly passedOn: readonly string[];
+}
+
 /** castle's own words, and those after `--`, which belong to another program. */
-export function splitWords(words: readonly string[]) {
+export function splitWords(words: readonly string[]): SplitWords {
   const end = words.indexOf("--");
   return end < 0 ? { own: words, passedOn: [] } : { own: words.slice(0, end), passedOn: words.slice(end) };
 }
@@ -76,10 +81,16 @@ export function chooseColor(
   };
 }
 
-export type CommandFlag = ReturnType<typeof listFlags>[number];
+export interface CommandFlag {
+  /** --install-tools */
+  readonly flag: string;
+  readonly alias: string | undefined;
+  readonly variable: string;
+  readonly boolean: boolean;
+}
 
 /** The flags of a command as users type them. */
-export function listFlags(command: Command<CommandLine>) {
+export function listFlags(command: Command<CommandLine>): readonly CommandFlag[] {
   const { flags = {}, aliases = {} } = command.parameters as {
     readonly flags?: Readonly<Record<string, { readonly kind: string }>>;
     readonly aliases?: Readonly<Record<string, string>>;
@@ -87,7 +98,6 @@ export function listFlags(command: Command<CommandLine>) {
   return Object.entries(flags).map(([name, { kind }]) => {
     const words = name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
     return {
-      /** --install-tools */
       flag: `--${words}`,
       alias: Object.entries(aliases).find(([, long]) => long === name)?.[0],
       variable: `CASTLE_${words.replaceAll("-", "_").toUpperCase()}`,
@@ -96,8 +106,14 @@ export function listFlags(command: Command<CommandLine>) {
   });
 }
 
+export interface FollowedRoute {
+  readonly target: Target;
+  readonly path: readonly string[];
+  readonly rest: readonly string[];
+}
+
 /** Splits the words into the names of a group or command, and the rest. */
-export function followRoutes(root: Target, words: readonly string[]) {
+export function followRoutes(root: Target, words: readonly string[]): FollowedRoute {
   let [target, depth] = [root, 0];
   while (isRouteMap(target)) {
     const next = target.getRoutingTargetForInput(words[depth] ?? "");

@@ -103,7 +103,7 @@ const CHANGE_KINDS: ReadonlySet<DocumentKind> = new Set([
 ]);
 
 /** The complete document of a kind. */
-export function documentShape(kind: DocumentKind) {
+export function documentShape(kind: DocumentKind): z.ZodObject {
   const shape: z.ZodObject = documents[kind];
   const { description } = shape.meta() ?? {};
   return z

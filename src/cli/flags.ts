@@ -1,12 +1,40 @@
 import type { CommandLine } from "./context.ts";
 
+interface SwitchFlag {
+  readonly kind: "boolean";
+  readonly brief: string;
+  readonly default: false;
+  readonly withNegated: false;
+}
+
+/** An argument, or the value of a flag. */
+interface Parameter<Value> {
+  readonly parse: (text: string) => Value;
+  readonly brief: string;
+  readonly placeholder: string;
+}
+
+export interface OptionalFlag<Value> extends Parameter<Value> {
+  readonly kind: "parsed";
+  readonly optional: true;
+}
+
+interface DefaultFlag<Value> extends Parameter<Value> {
+  readonly kind: "parsed";
+  readonly default: string;
+}
+
 /** A boolean flag, off by default. */
-export function switchFlag(brief: string) {
+export function switchFlag(brief: string): SwitchFlag {
   return { kind: "boolean", brief, default: false, withNegated: false } as const;
 }
 
 /** An optional flag with a value. */
-export function parsedFlag<Value>(placeholder: string, brief: string, parse: (text: string) => Value) {
+export function parsedFlag<Value>(
+  placeholder: string,
+  brief: string,
+  parse: (text: string) => Value,
+): OptionalFlag<Value> {
   return { kind: "parsed", parse, brief, placeholder, optional: true } as const;
 }
 
@@ -16,34 +44,44 @@ export function defaultFlag<Value>(
   brief: string,
   parse: (text: string) => Value,
   fallback: string,
-) {
+): DefaultFlag<Value> {
   return { kind: "parsed", parse, brief, placeholder, default: fallback } as const;
 }
 
 /** An optional flag with any text. */
-export function textFlag(placeholder: string, brief: string) {
+export function textFlag(placeholder: string, brief: string): OptionalFlag<string> {
   return parsedFlag(placeholder, brief, String);
 }
 
 /** An optional flag with values that are separated by commas. */
-export function listFlag<Value>(placeholder: string, brief: string, parse: (text: string) => Value) {
+export function listFlag<Value>(
+  placeholder: string,
+  brief: string,
+  parse: (text: string) => Value,
+): OptionalFlag<Value> & { readonly variadic: "," } {
   return { ...parsedFlag(placeholder, brief, parse), variadic: "," } as const;
 }
 
 /** A positional argument with any text. */
-export function argument(placeholder: string, brief: string) {
+export function argument(placeholder: string, brief: string): Parameter<string> {
   return { parse: String, brief, placeholder } as const;
 }
 
 /** A name from castle.yaml, which the shell completes. */
-export function nameArgument(placeholder: "NODE" | "HOST" | "SITE", brief: string) {
+export function nameArgument(
+  placeholder: "NODE" | "HOST" | "SITE",
+  brief: string,
+): Parameter<string> & { readonly proposeCompletions: (this: CommandLine) => Promise<readonly string[]> } {
   async function proposeCompletions(this: CommandLine) {
     return (await this.listNames?.(placeholder).catch(() => [])) ?? [];
   }
   return { ...argument(placeholder, brief), proposeCompletions };
 }
 
-export function optionalArgument(placeholder: string, brief: string) {
+export function optionalArgument(
+  placeholder: string,
+  brief: string,
+): Parameter<string> & { readonly optional: true } {
   return { ...argument(placeholder, brief), optional: true } as const;
 }
 

@@ -3,7 +3,11 @@ import { CastleError } from "../support/errors/castle-error.ts";
 import type { CommandLine } from "./context.ts";
 
 /** Records a failure if that is possible. @returns the error to print; an unexpected one then points to the report */
-export async function offerReport(context: CommandLine, flags: object, failed: FailedCommand) {
+export async function offerReport(
+  context: CommandLine,
+  flags: object,
+  failed: FailedCommand,
+): Promise<CastleError> {
   const { error } = failed;
   // A command that writes a report must not replace its subject.
   if (!("file" in flags) || ("report" in flags && flags.report !== undefined)) return error;

@@ -11,7 +11,11 @@ const FLAG = /^(-[a-z]+$|-[a-z]=|--[a-z])/i;
  * Translates the forms that stricli does not know: `help up` is `up --help`, `version` is `--version`, and
  * `kubectl get pods -A` is `kubectl -- get pods -A`.
  */
-export async function rewriteWords(root: Target, words: readonly string[], cwd: string) {
+export async function rewriteWords(
+  root: Target,
+  words: readonly string[],
+  cwd: string,
+): Promise<readonly string[]> {
   const { target, path, rest } = followRoutes(root, words);
   if (words[0] === "version") return ["--version"];
   const { own: mixed, passedOn } = splitWords(rest);

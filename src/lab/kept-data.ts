@@ -31,8 +31,18 @@ export async function hasDataDisks({ state }: Pick<LabFolders, "state">): Promis
   return names.some((name) => name.endsWith(".img"));
 }
 
+export interface KeptDisk {
+  readonly node: string;
+  readonly host: string;
+  readonly volume: string;
+  readonly size: number;
+}
+
 /** A cluster's data disks, with their sizes in GiB. @throws CastleError hypervisor/state-damaged */
-export async function readKeptDisks({ state }: Pick<LabFolders, "state">, castle: string) {
+export async function readKeptDisks(
+  { state }: Pick<LabFolders, "state">,
+  castle: string,
+): Promise<readonly KeptDisk[]> {
   const { vms, volumes } = (await StateFile.open(join(state, INVENTORY))).state;
   return volumes.flatMap(({ vmid = 0, host, volid, size }) => {
     // The holder of a node's adopted disks has the node's name in front.

@@ -8,11 +8,17 @@ const CAPABILITIES = { CAP_NET_ADMIN: 12n, CAP_SYS_ADMIN: 21n, CAP_MKNOD: 27n };
 /** The uid_map outside of any user namespace. */
 const ALL_USERS = /^\s*0\s+0\s+4294967295\s*$/;
 
+export interface PrivilegeProblem {
+  readonly code: "lab/not-root";
+  readonly message: string;
+  readonly hint: string;
+}
+
 /**
  * Why this process cannot run a lab although it is root, as in an ordinary container.
  * @param root the folder that contains proc
  */
-export async function findPrivilegeProblem(root = "/") {
+export async function findPrivilegeProblem(root = "/"): Promise<PrivilegeProblem | undefined> {
   const read = (name: string) => readFile(join(root, "proc/self", name), "utf8").catch(() => "");
   const [status, users, mounts] = await Promise.all([read("status"), read("uid_map"), read("mounts")]);
   if (!/^Uid:\s+\d+\s+0\s/m.test(status)) return undefined;

@@ -25,17 +25,25 @@ export interface CacheOptions {
   readonly caches?: string;
 }
 
-type BuildLocation = ReturnType<typeof locateBuild>;
+interface BuildLocation {
+  /** The store's folder, which also contains the caches by default. */
+  readonly root: string;
+  /** The folder `parts/` with the pinned modules. */
+  readonly modules: string;
+  readonly caches: GoCaches;
+  /** The user asked to keep the caches. */
+  readonly keepCaches: boolean;
+}
 
-export function locateBuild({ objects: { root }, modules }: PartsStore, options: CacheOptions) {
+export function locateBuild(
+  { objects: { root }, modules }: PartsStore,
+  options: CacheOptions,
+): BuildLocation {
   const { caches = join(root, "go"), keepCaches = false } = options;
   return {
-    /** The store's folder, which also contains the caches by default. */
     root,
-    /** The folder `parts/` with the pinned modules. */
     modules,
     caches: new GoCaches(caches),
-    /** The user asked to keep the caches. */
     keepCaches,
   };
 }

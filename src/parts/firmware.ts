@@ -13,11 +13,16 @@ const firmwareShape = z.object({
   features: z.array(z.string()),
 });
 
+export interface Firmware {
+  readonly code: string;
+  readonly variables: string;
+}
+
 /**
  * OVMF without enrolled keys. As on Proxmox, q35 gets the build that supports secure boot.
  * @throws CastleError machine/no-firmware
  */
-export async function findFirmware(machine: string, folder = FIRMWARE_FOLDER) {
+export async function findFirmware(machine: string, folder = FIRMWARE_FOLDER): Promise<Firmware> {
   for (const name of (await readdir(folder).catch(() => [])).filter((one) => one.endsWith(".json")).sort()) {
     const { data } = firmwareShape.safeParse(JSON.parse(await readFile(join(folder, name), "utf8")));
     if (data?.targets.some(({ architecture }) => architecture === "x86_64") !== true) continue;

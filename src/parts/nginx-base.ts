@@ -5,6 +5,7 @@ import { writeLayer } from "../clients/registry/layer-writer.ts";
 import { treeEntries } from "../clients/registry/tree-entries.ts";
 import { nginxBase } from "./debian-base.ts";
 import { type DebianTreeOptions, makeFolders, unpackDebian } from "./debian-tree.ts";
+import type { TarEntry } from "../clients/registry/tar-entry.ts";
 
 export interface NginxBaseOptions extends DebianTreeOptions {
   /** The layout's folder; empty. */
@@ -43,7 +44,7 @@ export async function writeNginxBase(options: NginxBaseOptions): Promise<void> {
   });
 }
 
-function withSharedTmp(entries: Awaited<ReturnType<typeof treeEntries>>): typeof entries {
+function withSharedTmp(entries: readonly TarEntry[]): TarEntry[] {
   return entries.map((entry) =>
     entry.path === "tmp" && entry.type === "directory" ? { ...entry, mode: 0o1777 } : entry,
   );

@@ -4,6 +4,7 @@ import type { Castle } from "../spec/castle.ts";
 import { manifestParts } from "./manifest-parts.ts";
 import type { Part } from "./part.ts";
 import { partSets } from "./part-sets.ts";
+import type { ImageRecipe } from "../clients/registry/recipe.ts";
 
 /**
  * The parts that castle needs to install the platform on Proxmox: upstream manifests, and images that no public
@@ -38,8 +39,13 @@ export function needsHelm({ network, bootstrap = [] }: Pick<Castle, "network" | 
   );
 }
 
+export interface OwnImagePart {
+  readonly name: string;
+  readonly recipe: ImageRecipe;
+}
+
 /** castle's own images that this cluster runs. */
-export function ownImageParts(castle: PlatformSpec, catalogue: readonly Part[]) {
+export function ownImageParts(castle: PlatformSpec, catalogue: readonly Part[]): readonly OwnImagePart[] {
   const sets = partSets(castle);
   return catalogue.flatMap(({ name, set, source }) =>
     source.kind === "image" && source.recipe.own === true && sets.includes(set)

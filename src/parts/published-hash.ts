@@ -4,6 +4,7 @@ import { parseImageName } from "../clients/registry/image-name.ts";
 import { openUpstream } from "../clients/registry/open-registry.ts";
 import { downloadText } from "../support/download.ts";
 import type { OfficialImage, ReleaseFile } from "./upstream.ts";
+import type { RegistryClient } from "../clients/registry/registry-client.ts";
 
 export interface UpstreamOptions {
   /** Has the proxy variables, CASTLE_MIRROR and GOPROXY. */
@@ -23,11 +24,16 @@ export function applyMirror({ env }: UpstreamOptions, url: string): string {
   return mirror === "" ? url : `${mirror}/${url.slice("https://".length)}`;
 }
 
+export interface ImageRegistry {
+  readonly registry: RegistryClient;
+  readonly repository: string;
+}
+
 export function openImageRegistry(
   { host, repository }: OfficialImage,
   { env, connectTimeout, signal }: UpstreamOptions,
   attempts: number,
-) {
+): ImageRegistry {
   return openUpstream(parseImageName(`${host}/${repository}`), {
     environment: env,
     connectTimeout,

@@ -27,6 +27,11 @@ export interface PartStatus {
   readonly origin?: PartRecord["origin"];
 }
 
+export interface Announcement {
+  readonly built: (name: string) => void;
+  readonly end: (error?: unknown) => void;
+}
+
 /** The lab's parts in the user's cache. */
 export class PartsStore {
   readonly catalogue: readonly Part[];
@@ -153,7 +158,7 @@ export class PartsStore {
   }
 
   /** Makes `resolve` wait for these parts. @returns callbacks for each finished part and for the end of the build */
-  announce(parts: readonly Part[]) {
+  announce(parts: readonly Part[]): Announcement {
     const settle = new Map<string, { resolve: () => void; reject: (error: unknown) => void }>();
     for (const { name } of parts) {
       const promise = new Promise<void>((resolve, reject) => settle.set(name, { resolve, reject }));

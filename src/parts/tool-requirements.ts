@@ -145,8 +145,18 @@ export async function findMissingTools(tools: readonly ToolRequirement[]): Promi
   });
 }
 
+export interface MissingTools {
+  readonly message: string;
+  readonly hint: string;
+  /** `packages` has this system's names of the packages that `installTools` would install. */
+  readonly details: { readonly missing: readonly string[]; readonly packages: readonly string[] };
+}
+
 /** Names the missing tools, with the install line of a system, by default this one. */
-export async function describeMissingTools(missing: readonly MissingTool[], system?: HostSystem) {
+export async function describeMissingTools(
+  missing: readonly MissingTool[],
+  system?: HostSystem,
+): Promise<MissingTools> {
   const host = system ?? (await detectHostSystem());
   const packages = listPackages(missing, host);
   const unpackaged = missing.filter((one) => listPackages([one], host).length === 0);
@@ -160,7 +170,6 @@ export async function describeMissingTools(missing: readonly MissingTool[], syst
   return {
     message: `required but not installed: ${named.join(", ")}`,
     hint: hints.join("; "),
-    /** `packages` has this system's names of the packages that `installTools` would install. */
     details: { missing: missing.map(({ name }) => name), packages },
   };
 }

@@ -70,12 +70,17 @@ function describePart(castle: Castle, node: CastleNode): Part {
   };
 }
 
+export interface VmImages {
+  readonly disks: readonly { readonly name: string; readonly version: string; readonly file: string }[];
+  readonly installers: readonly StoreImage[];
+}
+
 /**
  * The disk images by their names in the hypervisor, and the installers of those that castle built. Nodes pull the other
  * installers from the factory.
  * @throws CastleError parts/missing, parts/wrong-hash
  */
-export async function resolveVmImages(store: PartsStore, castle: Castle) {
+export async function resolveVmImages(store: PartsStore, castle: Castle): Promise<VmImages> {
   const disks = new Map<string, { name: string; version: string; file: string }>();
   const installers = new Map<string, StoreImage>();
   for (const node of listLabVms(castle)) {

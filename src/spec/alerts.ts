@@ -4,6 +4,7 @@ import { formatPath } from "./problem.ts";
 import { isMonitored } from "./monitoring.ts";
 import { type Endpoint, JOB_RECEIVERS, type JobReceiverName, type WebhookService } from "./receivers.ts";
 import { fillValues, hasPlaceholder } from "./values.ts";
+import type { SpecWarning } from "./warnings.ts";
 
 const MAX_LENGTH = 2_048;
 const TOPIC = /^\/[-\w]{1,64}$/;
@@ -153,7 +154,7 @@ export function listIdleReceivers(castle: Castle): readonly IdleReceiver[] {
   return monitoring.heartbeat === undefined ? receivers : [...receivers, heartbeat];
 }
 
-export function findUnwatchedSchedule(castle: Castle) {
+export function findUnwatchedSchedule(castle: Castle): SpecWarning | undefined {
   const { schedule, ping, metrics } = castle.backup;
   if (schedule === undefined || ping !== undefined || metrics === true) return undefined;
   if (listReceiverNames(castle).length > 0 || listJobReceivers(castle).length > 0) return undefined;
@@ -164,7 +165,7 @@ export function findUnwatchedSchedule(castle: Castle) {
   };
 }
 
-export function findIdleMetrics({ backup }: Castle) {
+export function findIdleMetrics({ backup }: Castle): SpecWarning | undefined {
   if (backup.metrics !== true || backup.schedule !== undefined) return undefined;
   return {
     id: "metrics-without-schedule",
@@ -173,7 +174,7 @@ export function findIdleMetrics({ backup }: Castle) {
   };
 }
 
-export function findWrittenTokens({ backup, monitoring }: Castle) {
+export function findWrittenTokens({ backup, monitoring }: Castle): readonly SpecWarning[] {
   const found = [
     ["backup.ping", backup.ping?.reveal(), adviseStoring("BACKUP_PING")],
     ["monitoring.heartbeat", monitoring?.heartbeat?.reveal(), adviseStoring("HEARTBEAT_URL")],

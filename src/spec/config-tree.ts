@@ -69,7 +69,7 @@ export function omitFields<Value>(
   return Object.fromEntries(Object.entries(fields).filter(([key]) => !names.includes(key)));
 }
 
-type Defined<T> = { [K in keyof T as undefined extends T[K] ? never : K]: T[K] } & {
+export type Defined<T> = { [K in keyof T as undefined extends T[K] ? never : K]: T[K] } & {
   [K in keyof T]?: Exclude<T[K], undefined>;
 };
 

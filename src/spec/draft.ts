@@ -2,7 +2,7 @@ import { basename, dirname, isAbsolute, join } from "node:path";
 import { isMapping } from "./config-tree.ts";
 import { type SpecProblem, formatPath, isConfidential, type Path } from "./problem.ts";
 import type { Place, SpecDocument } from "./document.ts";
-import type { SpecFiles } from "./references.ts";
+import type { SpecFiles, ReferencedFile, UnreadableFile } from "./references.ts";
 
 export interface ProblemText {
   readonly message: string;
@@ -62,7 +62,7 @@ export class Draft {
     this.problemIn(basename(this.#file), path, { ...text, ...this.#document.place(path) });
   }
 
-  openFile(name: string): ReturnType<SpecFiles["get"]> {
+  openFile(name: string): ReferencedFile | UnreadableFile | undefined {
     this.references.add(name);
     return this.#files.get(name);
   }

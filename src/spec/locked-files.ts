@@ -3,8 +3,16 @@ import { Secret } from "../support/secret.ts";
 import type { Castle } from "./castle.ts";
 import { parsePlaceholder, replacePlaceholders } from "./values.ts";
 
+export interface LockedFile {
+  readonly name: string;
+  readonly bytes: Uint8Array<ArrayBuffer | SharedArrayBuffer>;
+  readonly isMissing: boolean;
+  readonly message: string;
+  readonly hint: string;
+}
+
 /** The files that could not be decrypted, and the values that are not available. */
-export function listLocked({ files }: Castle, { withAlerts = false } = {}) {
+export function listLocked({ files }: Castle, { withAlerts = false } = {}): readonly LockedFile[] {
   return [...(files ?? [])].flatMap(([name, { bytes, locked, isForAlerts }]) => {
     if (locked === undefined || (isForAlerts && !withAlerts)) return [];
     return {

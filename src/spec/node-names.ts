@@ -34,11 +34,18 @@ function listHostnames(spec: unknown): readonly unknown[] {
     .flatMap((pool) => getAt(pool, "names"));
 }
 
+export interface NodeKeyProblem {
+  readonly offset: number;
+  readonly path: readonly string[];
+  readonly message: string;
+  readonly hint: string;
+}
+
 /**
  * Replaces the keys of `NODE_SECTIONS` with the names of their nodes.
  * @returns the keys that name the node of an earlier key in another way
  */
-export function normalizeNodeKeys(document: Document, spec: unknown) {
+export function normalizeNodeKeys(document: Document, spec: unknown): readonly NodeKeyProblem[] {
   const hostnames = listHostnames(spec);
   return NODE_SECTIONS.flatMap((section) => {
     const map = document.getIn(section);

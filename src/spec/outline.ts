@@ -9,7 +9,17 @@ import { derivePoolOffset, dropDomain, nodeName } from "./identity.ts";
 export const POOLS: Path = ["nodes", "pools"];
 
 /** A cluster's addresses, as far as they are known. Invalid or missing ones are undefined. */
-export type Outline = ReturnType<typeof outline>;
+export interface Outline {
+  readonly kind: "none" | "lab" | "proxmox" | undefined;
+  readonly cidr: Cidr | undefined;
+  readonly gateway: number | undefined;
+  readonly vip: number | undefined;
+  readonly pool: AddressRange | undefined;
+  readonly controlPlanes: Group;
+  readonly workers: Group;
+  /** Control planes, workers, then the named pools by name. */
+  readonly groups: readonly Group[];
+}
 
 export interface Group {
   readonly role: Role;
@@ -26,7 +36,7 @@ export interface Group {
 }
 
 /** Recompute this after every problem, because the faulty value becomes unknown. */
-export function outline(draft: Draft) {
+export function outline(draft: Draft): Outline {
   const kind = hypervisorKind(draft);
   const lab = kind === "lab";
   const cidr = parseCidr(draft.text(["network", "cidr"], lab ? LAB_CIDR : undefined));
@@ -56,7 +66,6 @@ export function outline(draft: Draft) {
     pool: pool(draft, labNetwork),
     controlPlanes,
     workers,
-    /** Control planes, workers, then the named pools by name. */
     groups: [controlPlanes, workers, ...pools],
   };
 }

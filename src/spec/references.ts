@@ -50,8 +50,14 @@ export type SpecFiles = ReadonlyMap<string, ReferencedFile | UnreadableFile>;
 
 export const NOT_READ: UnreadableFile = { problem: "was not read", hint: "run the command again" };
 
+export interface ReferencedText {
+  readonly name: string;
+  readonly text: string;
+  readonly encrypted: boolean;
+}
+
 /** A file or a value that this path needs. Undefined: it is locked, or the draft has a problem now. */
-export function readNeeded(draft: Draft, path: Path, name: string) {
+export function readNeeded(draft: Draft, path: Path, name: string): ReferencedText | undefined {
   const file = draft.openFile(name) ?? NOT_READ;
   if ("locked" in file) return undefined;
   if (!("problem" in file)) return { name, text: file.text.reveal(), encrypted: file.encrypted };
@@ -63,7 +69,7 @@ export function readNeeded(draft: Draft, path: Path, name: string) {
 }
 
 /** The file of a reference at this path of castle.yaml; see `readNeeded`. */
-export function readReference(draft: Draft, path: Path, reference: string) {
+export function readReference(draft: Draft, path: Path, reference: string): ReferencedText | undefined {
   return readNeeded(draft, path, posix.normalize(reference.slice(1).trim().replaceAll("\\", "/")));
 }
 

@@ -12,9 +12,9 @@ import { known } from "./known.ts";
 import { resolveTaints } from "./labels.ts";
 import { type MetalSettings, NO_VM_ID, omitKernelName } from "./metal.ts";
 import { buildTopologyLabels } from "./node-labels.ts";
-import type { Outline } from "./outline.ts";
+import type { Outline, Group } from "./outline.ts";
 import { resolveProxmoxOptions } from "./proxmox-options.ts";
-import type { NodeSpec } from "./schema-nodes.ts";
+import type { NodeSpec, PoolSpec } from "./schema-nodes.ts";
 import type { Spec } from "./schema.ts";
 import { parseSize } from "./size.ts";
 import { resolvePatches } from "./user-patches.ts";
@@ -22,7 +22,13 @@ import { resolvePatches } from "./user-patches.ts";
 const MACHINES = { q35: "q35", i440fx: "i440fx", pc: "i440fx" } as const;
 const FIRMWARES = { uefi: "uefi", ovmf: "uefi", bios: "bios", seabios: "bios" } as const;
 
-type Member = ReturnType<typeof listMembers>[number];
+interface Member {
+  readonly group: Group;
+  readonly index: number;
+  readonly name: string;
+  readonly pool: PoolSpec;
+  readonly own: NodeSpec;
+}
 
 export function resolveNodes(
   spec: Spec,
@@ -120,7 +126,7 @@ function resolveExtensions({ talos, adopted }: Spec, { name: node, pool, own }: 
   return [...new Set([...kept, ...((pool.metal && pool.extensions) ?? []), ...(own.extensions ?? [])])];
 }
 
-function listMembers(spec: Spec, { groups }: Outline) {
+function listMembers(spec: Spec, { groups }: Outline): readonly Member[] {
   const sections = listPoolSections(spec);
   return groups.flatMap((group) =>
     known(group.names).map((name, index) => ({

@@ -1,13 +1,16 @@
 import { z } from "zod";
-import { section, text, yesOrNo } from "./schema-parts.ts";
+import { section, text, yesOrNo, type Section } from "./schema-parts.ts";
 
 /** Its content is checked after the placeholders are replaced; see alerts.ts. */
-export function secretText(name: string) {
+export function secretText(name: string): z.ZodString {
   return text(/\S/, `a placeholder in quotes, such as "\${${name}}"`);
 }
 
 /** The URL of an outside monitor, alone or with a bearer token. */
-export function monitorSetting(urlName: string, tokenName: string) {
+export function monitorSetting(
+  urlName: string,
+  tokenName: string,
+): z.ZodUnion<readonly [z.ZodString, Section<{ url: z.ZodString; token: z.ZodString }>]> {
   const withToken = section({
     url: secretText(urlName).describe("The monitor's URL."),
     token: secretText(tokenName).describe("A bearer token, as Gatus needs it. The request is then a POST."),

@@ -6,7 +6,7 @@ import { guessSize, sizePattern } from "./size.ts";
 /** The expected value, phrased as the end of a sentence; see schema.ts. */
 type Expected = string | ((input: unknown) => string);
 
-export function text(pattern: RegExp, expected: Expected) {
+export function text(pattern: RegExp, expected: Expected): z.ZodString {
   const error =
     typeof expected === "string" ? expected : ({ input }: { readonly input?: unknown }) => expected(input);
   return z.string({ error }).regex(pattern, { error, abort: true });
@@ -16,24 +16,29 @@ export function text(pattern: RegExp, expected: Expected) {
 export const label = "[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?";
 export const labelPattern = new RegExp(`^${label}$`);
 
-export function list<Item extends z.ZodType>(item: Item, expected: string) {
+export function list<Item extends z.ZodType>(item: Item, expected: string): z.ZodArray<Item> {
   return z.array(item, { error: expected }).min(1, { error: expected });
 }
 
-export function listUpTo<Item extends z.ZodType>(most: number, item: Item, items: string) {
+export function listUpTo<Item extends z.ZodType>(most: number, item: Item, items: string): z.ZodArray<Item> {
   return z.array(item, { error: `a list of ${items}` }).max(most, { error: `at most ${most} entries` });
 }
 
-export function webAddress(expected: string, scheme: "https" | "https?" = "https?") {
+export function webAddress(expected: string, scheme: "https" | "https?" = "https?"): z.ZodString {
   return text(new RegExp(`^${scheme}://[^\\s/@:]+(?::[0-9]{1,5})?(?:/[^\\s]*)?$`), expected);
 }
 
-export function wholeNumber(least: number, most: number, expected: string) {
+export function wholeNumber(least: number, most: number, expected: string): z.ZodInt {
   const error = `${expected}, a whole number from ${least} to ${most}`;
   return z.int({ error }).min(least, { error }).max(most, { error });
 }
 
-export function section<Shape extends z.core.$ZodLooseShape>(shape: Shape) {
+export type Section<Shape extends z.core.$ZodLooseShape> = z.ZodObject<
+  z.util.Writeable<Shape>,
+  z.core.$strict
+>;
+
+export function section<Shape extends z.core.$ZodLooseShape>(shape: Shape): Section<Shape> {
   const error = `a section with the keys ${Object.keys(shape).join(", ")}`;
   return z.strictObject(shape, { error });
 }
@@ -46,7 +51,7 @@ type Requiring<Shape extends Record<Key, z.ZodType>, Key extends string> = {
 export function sectionRequiring<const Key extends string, Shape extends Record<Key, z.ZodType>>(
   required: readonly Key[],
   shape: Shape,
-) {
+): Section<Requiring<Shape, Key>> {
   const keys = mapValues<Record<string, z.ZodType>, string, z.ZodType>(shape, (value, key) =>
     required.some((one) => one === key) ? value : value.optional(),
   );

@@ -10,8 +10,15 @@ function replaceStrayCharacters(text: string): string {
   );
 }
 
+export interface StrayCharacter {
+  readonly name: string;
+  readonly hint: string;
+  readonly line: number;
+  readonly column: number;
+}
+
 /** The first such character, if possible one outside comments and quotes. */
-export function findStrayCharacter(text: string) {
+export function findStrayCharacter(text: string): StrayCharacter | undefined {
   const outside = text.replaceAll(/#[^\r\n]*|"[^"\r\n]*"|'[^'\r\n]*'/g, (part) => " ".repeat(part.length));
   const offset = [outside.search(STRAY), text.search(STRAY)].find((index) => index >= 0);
   if (offset === undefined) return undefined;

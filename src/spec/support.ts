@@ -1,4 +1,5 @@
 import { minorOf } from "./versions.ts";
+import type { HintedMessage } from "../support/errors/castle-error.ts";
 
 /**
  * When upstream's support of each minor version ends, in UTC. Talos supports a minor until the next one is released; a
@@ -30,7 +31,13 @@ const supportEnds = {
 
 type Product = keyof typeof supportEnds;
 
-export type EndedSupport = ReturnType<typeof findEndedSupport>[number];
+export interface EndedSupport {
+  readonly product: Product;
+  /** With the leading v. */
+  readonly version: string;
+  /** The last day: 2026-10-27. */
+  readonly ended: string;
+}
 
 /** The last day of upstream's support; undefined: there is no successor yet, or the table is older. */
 export function supportEnd(product: Product, version: string): string | undefined {
@@ -38,7 +45,10 @@ export function supportEnd(product: Product, version: string): string | undefine
 }
 
 /** The versions that upstream no longer supports, each once, Talos first. */
-export function findEndedSupport(running: Readonly<Record<Product, readonly string[]>>, at: Date) {
+export function findEndedSupport(
+  running: Readonly<Record<Product, readonly string[]>>,
+  at: Date,
+): readonly EndedSupport[] {
   const today = at.toISOString().slice(0, 10);
   return (["Talos", "Kubernetes"] as const).flatMap((product) =>
     [...new Set(running[product])].sort().flatMap((version) => {
@@ -48,9 +58,7 @@ export function findEndedSupport(running: Readonly<Record<Product, readonly stri
         : [
             {
               product,
-              /** With the leading v. */
               version,
-              /** The last day: 2026-10-27. */
               ended,
             },
           ];
@@ -59,7 +67,7 @@ export function findEndedSupport(running: Readonly<Record<Product, readonly stri
 }
 
 /** A warning that support has ended, with the upgrade command. */
-export function describeEndedSupport({ product, version, ended }: EndedSupport) {
+export function describeEndedSupport({ product, version, ended }: EndedSupport): HintedMessage {
   return {
     message: `${product} ${version} no longer receives fixes: upstream support ended on ${ended}`,
     hint: "castle upgrade --dry-run shows the upgrade path to a supported version",

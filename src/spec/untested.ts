@@ -1,4 +1,4 @@
-import { CastleError } from "../support/errors/castle-error.ts";
+import { CastleError, type HintedMessage } from "../support/errors/castle-error.ts";
 import { isOlder, parseVersion } from "../support/version.ts";
 import { versions } from "../support/versions.ts";
 import type { Castle } from "./castle.ts";
@@ -52,7 +52,7 @@ function formatConsent(releases: readonly UntestedRelease[]): string {
 }
 
 /** Undefined if all versions are tested. */
-export function describeUntested(...seen: readonly SeenVersions[]) {
+export function describeUntested(...seen: readonly SeenVersions[]): HintedMessage | undefined {
   const releases = findUntested(...seen);
   if (releases.length === 0) return undefined;
   const rule = releases.every(({ isNext }) => isNext) ? `need ${formatConsent(releases)}` : "are refused";
@@ -62,8 +62,17 @@ export function describeUntested(...seen: readonly SeenVersions[]) {
   };
 }
 
+export interface UnusableVersion {
+  readonly product: "talos" | "kubernetes";
+  readonly message: string;
+  readonly hint: string;
+}
+
 /** Why no consent lets castle configure machines with these versions. Undefined if there is no such reason. */
-export function explainUnusable(wanted: Versions, running: readonly SeenVersions[] = []) {
+export function explainUnusable(
+  wanted: Versions,
+  running: readonly SeenVersions[] = [],
+): UnusableVersion | undefined {
   const releases = findUntested(wanted, ...running);
   const distant = releases.find(({ isNext }) => !isNext);
   if (distant !== undefined) {

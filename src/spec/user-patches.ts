@@ -7,6 +7,7 @@ import { formatPath, type Path } from "./problem.ts";
 import { readNeeded, readReference, readReferencedDocuments } from "./references.ts";
 import { fillValues, isInScript, parsePlaceholder } from "./values.ts";
 import { readYamlDocuments } from "./yaml-documents.ts";
+import type { Place } from "./document.ts";
 
 const EXPECTED = "a mapping in the shape of a Talos machine config, or a list of JSON patch operations";
 
@@ -138,8 +139,13 @@ function fillPatch(draft: Draft, patch: UserPatch, takesVariables: boolean): Use
   };
 }
 
+export interface InlineManifests {
+  readonly manifests: readonly Readonly<Record<string, unknown>>[];
+  readonly key: string;
+}
+
 /** The inline manifests of a patch, and the key of their text. */
-export function listInlineManifests(content: MachinePatch) {
+export function listInlineManifests(content: MachinePatch): InlineManifests {
   return content["kind"] === "KubeInlineManifestConfig"
     ? { manifests: [content], key: "manifest" }
     : { manifests: [getList(content, "cluster.inlineManifests")].flat().filter(isMapping), key: "contents" };
@@ -161,7 +167,11 @@ function includeManifests(draft: Draft, patch: UserPatch & { readonly content: M
 }
 
 /** Where a key of a patch is written in its file. Undefined: the patch is in castle.yaml. */
-export function placePatch({ files }: Castle, { file, line }: UserPatch["origin"], keys: Path) {
+export function placePatch(
+  { files }: Castle,
+  { file, line }: UserPatch["origin"],
+  keys: Path,
+): Place | undefined {
   if (file === undefined) return undefined;
   const read = readYamlDocuments(files?.get(file)?.text.reveal() ?? "", "talos");
   return "documents" in read

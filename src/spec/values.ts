@@ -104,8 +104,14 @@ export function removePlaceholders(text: string): string {
   return text.replaceAll(ANY, "");
 }
 
+export interface SpecVariable {
+  readonly name: string;
+  readonly text: Secret;
+  readonly backedUp: Secret | undefined;
+}
+
 /** The values that came from the environment. */
-export function listVariables({ files }: Castle) {
+export function listVariables({ files }: Castle): readonly SpecVariable[] {
   return [...(files ?? [])].flatMap(([placeholder, { text, backedUp, isFromEnvironment }]) => {
     const name = parsePlaceholder(placeholder)?.name;
     return isFromEnvironment && name !== undefined ? [{ name, text, backedUp }] : [];

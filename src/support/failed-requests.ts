@@ -8,8 +8,13 @@ export function noteFailedRequest(request: string, response: string): void {
   failures.publish(`> ${request}\n< ${response}`);
 }
 
+export interface FailedRequests {
+  readonly list: () => readonly string[];
+  readonly stop: () => void;
+}
+
 /** Collects the last distinct failed requests of this process, oldest first. */
-export function watchFailedRequests() {
+export function watchFailedRequests(): FailedRequests {
   let requests: readonly string[] = [];
   const add = (request: unknown) => {
     requests = [...requests.filter((other) => other !== request), String(request)].slice(-MAX_REQUESTS);

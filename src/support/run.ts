@@ -25,13 +25,21 @@ export interface RunOptions {
   readonly explain?: (output: string) => string;
 }
 
-export type RunResult = Awaited<ReturnType<typeof run>>;
+export interface RunResult {
+  readonly exitCode: number;
+  readonly stdout: string;
+  readonly stderr: string;
+}
 
 /**
  * Runs a program to its end and returns its output.
  * @throws CastleError command/missing, command/failed, command/disk-full, command/timed-out, command/interrupted
  */
-export async function run(file: string, args: readonly string[], options: RunOptions = {}) {
+export async function run(
+  file: string,
+  args: readonly string[],
+  options: RunOptions = {},
+): Promise<RunResult> {
   const secrets = Object.values(options.env ?? {}).filter((value) => value instanceof Secret);
   const redact = (text: string) =>
     secrets.reduce((redacted, secret) => redacted.replaceAll(secret.reveal(), String(secret)), text);

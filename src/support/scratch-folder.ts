@@ -6,14 +6,17 @@ import { pid } from "node:process";
 import { identify } from "./process-identity.ts";
 
 /** A folder for the work of one run, private to it. */
-export type ScratchFolder = Awaited<ReturnType<typeof openScratch>>;
+export interface ScratchFolder {
+  readonly path: string;
+  readonly remove: () => Promise<void>;
+}
 
 /**
  * Creates a folder in `root`, and removes those left by killed processes. The owner is part of the name, so it is
  * recorded atomically.
  * @param purpose part of the name, castle-PURPOSE-…
  */
-export async function openScratch(purpose: string, root = tmpdir()) {
+export async function openScratch(purpose: string, root = tmpdir()): Promise<ScratchFolder> {
   const mine = `castle-${purpose}-${await pidNamespace()}-`;
   // On macOS the temporary folder is behind a link, and programs write their resolved path into their output.
   const path = await mkdtemp(join(await realpath(root), `${mine}${pid}-${(await processMark(pid)) ?? ""}-`));

@@ -13,8 +13,11 @@ import { describeMissing, summarizeVolumes } from "../../cluster/backup/volumes/
 import { describeDatabases } from "../../cluster/backup/verify/verify-databases.ts";
 import { quoteFileName } from "../../support/quote.ts";
 import { formatTable } from "../table.ts";
+import type { DocumentData } from "../documents.ts";
 
-export function toVerificationData(verification: Verification) {
+type VerificationData = NonNullable<DocumentData<"CastleBackup">["proof"]>;
+
+export function toVerificationData(verification: Verification): VerificationData {
   const { applications, volumes, claims } = verification;
   const proved = isVerified(verification);
   const level = proved && applications !== undefined ? ("apps" as const) : verification.level;
@@ -172,7 +175,7 @@ export function formatVolumesCell({ volumes, origin }: StoredBackup, gone = 0): 
   ].join(", ");
 }
 
-export function toKeptData(copy: StoredCopy) {
+export function toKeptData(copy: StoredCopy): DocumentData<"BackupsPruned">["kept"][number] {
   const { claim, backup, taken, snapshot, files, bytes, isMissing = false } = copy;
   return {
     claim,

@@ -45,17 +45,17 @@ export const runPrune = createClusterCommand(
   },
 );
 
-export function createPinCommand(isPinned: boolean) {
-  return createClusterCommand(
-    async (context, { from }: FileFlags & OutputFlags & { readonly from?: string }, wanted: string) => {
-      const { storage, name } = await setPinned(context, wanted, { from, isPinned });
-      return createResult({
-        kind: "BackupPinned",
-        data: { castle: context.castle.name, place: storage.description, name, pinned: isPinned },
-        text: isPinned
-          ? `${name} and its volumes are kept until you run: castle backup unpin ${name}`
-          : `${name} expires like any other backup`,
-      });
-    },
-  );
+type PinFlags = FileFlags & OutputFlags & { readonly from?: string };
+
+export function createPinCommand(isPinned: boolean): (flags: PinFlags, backup: string) => Promise<void> {
+  return createClusterCommand(async (context, { from }: PinFlags, wanted: string) => {
+    const { storage, name } = await setPinned(context, wanted, { from, isPinned });
+    return createResult({
+      kind: "BackupPinned",
+      data: { castle: context.castle.name, place: storage.description, name, pinned: isPinned },
+      text: isPinned
+        ? `${name} and its volumes are kept until you run: castle backup unpin ${name}`
+        : `${name} expires like any other backup`,
+    });
+  });
 }

@@ -9,6 +9,7 @@ import {
   previewBackup,
   type VerifyOptions,
   verifyStoredBackup,
+  type BackupPreview,
 } from "../../features/backup/backup.ts";
 import { listBackups } from "../../features/backup/list-backups.ts";
 import type { BackupOptions } from "../../cluster/backup/take/take-backup.ts";
@@ -126,10 +127,7 @@ function addVerification({ data, text }: Pick<Result, "data" | "text">, verifica
   });
 }
 
-function formatPreview(
-  { castle }: CastleContext,
-  { storage, name, removed, claims }: Awaited<ReturnType<typeof previewBackup>>,
-): Result {
+function formatPreview({ castle }: CastleContext, { storage, name, removed, claims }: BackupPreview): Result {
   return createResult({
     kind: "CastleBackup",
     data: { castle: castle.name, place: storage.description, name, dryRun: true, removed, claims },

@@ -11,10 +11,11 @@ import {
   switchFlag,
   textFlag,
   yesFlag,
+  type OptionalFlag,
 } from "../flags.ts";
 
 /** A folder or an S3 address. */
-export function placeFlag(brief: string) {
+export function placeFlag(brief: string): OptionalFlag<string> {
   return textFlag("PLACE", brief);
 }
 

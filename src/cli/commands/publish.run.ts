@@ -7,6 +7,8 @@ import {
   resumeRelease,
   rollBackSite,
   writeDockerFiles,
+  type DockerFiles,
+  type LockedSite,
 } from "../../features/publish/site-commands.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { formatBytes, formatCount, formatElapsed } from "../../support/format.ts";
@@ -65,7 +67,7 @@ export const showReleases = createCommand(async (context, flags: TargetFlags, na
   });
 });
 
-function formatLock({ site, path, lock, same }: Awaited<ReturnType<typeof lockSite>>) {
+function formatLock({ site, path, lock, same }: LockedSite) {
   return createResult({
     kind: "SiteLocked",
     data: { site: site.name, file: path, base: lock.base, changed: !same },
@@ -81,7 +83,7 @@ function describeBuild(build: SiteBuild): string {
   return `the build is ${JSON.stringify(build.command)}, and its output ${build.output} is published`;
 }
 
-function formatDockerFiles({ site, files }: Awaited<ReturnType<typeof writeDockerFiles>>) {
+function formatDockerFiles({ site, files }: DockerFiles) {
   return createResult({
     kind: "DockerfileWritten",
     data: { site: site.name, files },

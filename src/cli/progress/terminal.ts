@@ -1,10 +1,16 @@
 /** The control sequence that shows the cursor. */
 export const SHOW_CURSOR = "\u001B[?25h";
 
-export type Paint = ReturnType<typeof createPaint>;
+export interface Paint {
+  readonly green: (text: string) => string;
+  readonly red: (text: string) => string;
+  readonly yellow: (text: string) => string;
+  readonly cyan: (text: string) => string;
+  readonly dim: (text: string) => string;
+}
 
 /** Functions for terminal colors, or without effect. */
-export function createPaint(color: boolean) {
+export function createPaint(color: boolean): Paint {
   const brush =
     (on: number, off = 39) =>
     (text: string) =>

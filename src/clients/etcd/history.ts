@@ -46,19 +46,23 @@ export class EtcdHistory {
   }
 }
 
-type Write = ReturnType<typeof parseWrite>;
+interface Write {
+  readonly revision: bigint;
+  readonly key: string;
+  /** Undefined: deleted. */
+  readonly state: { readonly value: Buffer; readonly created: bigint; readonly modified: bigint } | undefined;
+}
 
 /** Revision (8 bytes), `_`, place within it (8 bytes), and `t` for a deletion. Source: etcd, server/storage/mvcc. */
 const TOMBSTONE_LENGTH = 18;
 
-function parseWrite(id: Buffer, record: Buffer) {
+function parseWrite(id: Buffer, record: Buffer): Write {
   const fields = new Message(record);
   const key = fields.text(FIELD.key);
   const deleted = id.byteLength === TOMBSTONE_LENGTH;
   return {
     revision: id.readBigUInt64BE(0),
     key,
-    /** Undefined: deleted. */
     state: deleted
       ? undefined
       : {

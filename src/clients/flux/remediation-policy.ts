@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { buildPolicy } from "../kubernetes/model/admission.ts";
+import type { KubernetesObject } from "../kubernetes/object.ts";
 
 /*
  * helm-controller writes a failure to a HelmRelease's status before it remediates, and stops if that write is refused.
@@ -42,7 +43,7 @@ function buildCondition({ ended, isNewCluster, releases }: Scope): string {
   return `(variables.id in ${revisions}${isNewCluster ? ` || ${isAwaited}` : ""}) && !${hasSucceeded}`;
 }
 
-export function buildRemediationPolicy(scope: Scope) {
+export function buildRemediationPolicy(scope: Scope): readonly KubernetesObject[] {
   const onlyRetries = ["install", "upgrade"]
     .map((action) => `oldObject.spec.?${action}.?strategy.?name.orValue("") == "RetryOnFailure"`)
     .join(" && ");

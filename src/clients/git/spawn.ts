@@ -1,7 +1,14 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { type ProgramCall, runProgram } from "../../support/program.ts";
 
-export type GitResult = Awaited<ReturnType<typeof spawnGit>>;
+export interface GitResult {
+  /** Undefined if a signal ended Git. */
+  readonly exitCode: number | undefined;
+  /** It was stopped at the timeout. */
+  readonly late: boolean;
+  readonly stdout: Buffer;
+  readonly stderr: string;
+}
 
 interface GitProcess extends ProgramCall {
   /** KEY=VALUE, as for `git -c`. */
@@ -17,7 +24,10 @@ const ENVIRONMENT = { LC_ALL: "C", GIT_NO_REPLACE_OBJECTS: "1" };
  * Runs Git without the user's hooks, and returns its output for any exit code.
  * @throws CastleError command/missing, command/interrupted
  */
-export async function spawnGit(args: readonly string[], { settings, env, ...call }: GitProcess) {
+export async function spawnGit(
+  args: readonly string[],
+  { settings, env, ...call }: GitProcess,
+): Promise<GitResult> {
   const options = [...SETTINGS, ...settings].flatMap((setting) => ["-c", setting]);
   const result = await runProgram("git", [...options, ...args], { ...call, env: { ...env, ...ENVIRONMENT } });
   if (result === undefined) {
@@ -30,9 +40,7 @@ export async function spawnGit(args: readonly string[], { settings, env, ...call
   if (stopped === "interrupted" && exitCode !== 0)
     throw new CastleError("command/interrupted", { message: "git was interrupted" });
   return {
-    /** Undefined if a signal ended Git. */
     exitCode,
-    /** It was stopped at the timeout. */
     late: stopped === "late",
     stdout,
     stderr: stderr.toString("utf8"),

@@ -21,7 +21,10 @@ export interface ApplyOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-type Applied = Awaited<ReturnType<typeof applyObject>>;
+export interface Applied {
+  readonly object: KubernetesObject;
+  readonly warnings: readonly string[];
+}
 
 const DEFINITION_TIMEOUT_MS = 20_000;
 /** Each parallel call needs its own connection, and the handshake costs more than most calls. */
@@ -91,7 +94,7 @@ export async function applyObject(
   api: KubernetesApi,
   resources: Resources,
   { object, options: { dryRun, force, fieldManager, signal } }: ApplyRequest,
-) {
+): Promise<Applied> {
   const query = new URLSearchParams({
     fieldManager: fieldManager ?? FIELD_MANAGER,
     fieldValidation: fieldManager === undefined ? "Strict" : "Warn",

@@ -8,7 +8,12 @@ import { listOf, objectShape } from "./model/meta.ts";
 import type { KubernetesObject } from "./object.ts";
 import { METADATA_ONLY } from "./read-resource.ts";
 
-export type ClusterSecret = Awaited<ReturnType<typeof listCastleSecrets>>[number];
+export interface ClusterSecret {
+  readonly namespace: string;
+  readonly name: string;
+  /** ISO 8601. */
+  readonly created: string;
+}
 
 /** Set on every Secret that castle applies directly because it must not be stored in Git. */
 export const OWN_LABELS = {
@@ -38,7 +43,10 @@ export function ownSecret(
 const SELECTOR = `app.kubernetes.io/managed-by=${OWN_LABELS["app.kubernetes.io/managed-by"]}`;
 
 /** The Secrets that castle itself put into the cluster, sorted. @throws CastleError kubernetes/… */
-export async function listCastleSecrets(api: KubernetesApi, signal?: AbortSignal) {
+export async function listCastleSecrets(
+  api: KubernetesApi,
+  signal?: AbortSignal,
+): Promise<readonly ClusterSecret[]> {
   const { status, body } = await api.call({
     path: listPath(Secrets, { labelSelector: SELECTOR }),
     accept: METADATA_ONLY,
@@ -55,7 +63,6 @@ export async function listCastleSecrets(api: KubernetesApi, signal?: AbortSignal
     .items.map(({ metadata: { namespace, name, creationTimestamp: created = "" } }) => ({
       namespace,
       name,
-      /** ISO 8601. */
       created,
     }))
     .sort((one, other) => `${one.namespace}/${one.name}`.localeCompare(`${other.namespace}/${other.name}`));

@@ -6,9 +6,27 @@ import { list, readServerVersion } from "./model/read.ts";
 import { unexpectedResponseError } from "./read-resource.ts";
 
 /** A node's status as Kubernetes reports it. */
-export type ClusterNode = ReturnType<typeof clusterNode>;
+export interface ClusterNode {
+  readonly posted?: Date | undefined;
+  readonly name: string;
+  readonly address: string | undefined;
+  readonly ready: boolean;
+  /** With the leading v. */
+  readonly kubeletVersion: string;
+  /** The Kubernetes reason why it is not ready. */
+  readonly reason: string | undefined;
+}
 
-export type Cluster = ReturnType<typeof createClusterReader>;
+export interface Cluster {
+  /** @throws CastleError kubernetes/unreachable, kubernetes/refused */
+  readonly nodes: (signal?: AbortSignal) => Promise<readonly ClusterNode[]>;
+  /** When each node's kubelet last reported, by the node's clock: the Node object says Ready long after a power cut. */
+  readonly reports: (signal?: AbortSignal) => Promise<ReadonlyMap<string, Date>>;
+  /** Whether the cluster admits a new node immediately: its token is known, and a controller signs its certificate. */
+  readonly admitsNodes: (signal?: AbortSignal) => Promise<boolean>;
+  /** The API server's own version, with the leading v. */
+  readonly version: (signal?: AbortSignal) => Promise<string>;
+}
 
 /** The timeout for one request. */
 const CALL_TIMEOUT_MS = 5_000;
@@ -22,12 +40,10 @@ const APPROVAL =
   "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/system-bootstrap-approve-node-client-csr";
 
 /** castle's queries to a cluster's nodes. */
-export function createClusterReader(api: KubernetesApi) {
+export function createClusterReader(api: KubernetesApi): Cluster {
   const timeout = CALL_TIMEOUT_MS;
   return {
-    /** @throws CastleError kubernetes/unreachable, kubernetes/refused */
     nodes: async (signal?: AbortSignal) => (await list(api, Nodes, { signal, timeout })).map(clusterNode),
-    /** When each node's kubelet last reported, by the node's clock: the Node object says Ready long after a power cut. */
     reports: async (signal?: AbortSignal) => {
       const leases = await list(api, Leases, { namespace: "kube-node-lease", signal, timeout });
       return new Map(
@@ -36,14 +52,12 @@ export function createClusterReader(api: KubernetesApi) {
         ),
       );
     },
-    /** Whether the cluster admits a new node immediately: its token is known, and a controller signs its certificate. */
     admitsNodes: async (signal?: AbortSignal) => {
       const lease = await getIfExists(api, SIGNER, signal);
       if (lease === undefined || Leases.shape.parse(lease).spec.holderIdentity === "") return false;
       const found = await Promise.all([APPROVAL, AUTHORITY].map((path) => getIfExists(api, path, signal)));
       return !found.includes(undefined);
     },
-    /** The API server's own version, with the leading v. */
     version: (signal?: AbortSignal) => readServerVersion(api, { signal, timeout }),
   };
 }
@@ -60,16 +74,14 @@ async function getIfExists(
   throw unexpectedResponseError(path, answer);
 }
 
-function clusterNode(node: Node) {
+function clusterNode(node: Node): ClusterNode {
   const { metadata, status } = node;
   const ready = findCondition(node, "Ready");
   return {
     name: metadata.name,
     address: status.addresses.find(({ type }) => type === "InternalIP")?.address,
     ready: ready?.status === "True",
-    /** With the leading v. */
     kubeletVersion: status.nodeInfo.kubeletVersion,
-    /** The Kubernetes reason why it is not ready. */
     reason: ready?.status === "True" ? undefined : ready?.message,
     // When its kubelet last posted this status, by the node's clock.
     ...(ready?.lastHeartbeatTime !== undefined && { posted: new Date(ready.lastHeartbeatTime) }),

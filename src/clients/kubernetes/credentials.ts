@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { omitUndefined } from "../../spec/config-tree.ts";
+import { omitUndefined, type Defined } from "../../spec/config-tree.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Secret } from "../../support/secret.ts";
 import { ALTERNATIVES, currentEntries } from "./kubeconfig.ts";
@@ -21,13 +21,24 @@ const entriesShape = z.object({
 const alternativesShape = z.object({ servers: z.array(z.url()) });
 
 /** The API address and the client and server credentials of a kubeconfig's current context. */
-export type ApiCredentials = ReturnType<typeof readCredentials>;
+export interface ApiCredentials {
+  readonly server: URL;
+  /** Other addresses of the same API. */
+  readonly alternatives: readonly URL[];
+  readonly token: string | undefined;
+  readonly tls: Defined<{
+    readonly ca: Buffer | undefined;
+    readonly cert: Buffer | undefined;
+    readonly key: Buffer | undefined;
+    readonly servername: string | undefined;
+  }>;
+}
 
 /**
  * Reads credentials from a self-contained kubeconfig.
  * @throws CastleError kubernetes/kubeconfig
  */
-export function readCredentials(kubeconfig: Secret) {
+export function readCredentials(kubeconfig: Secret): ApiCredentials {
   const found = entriesShape.safeParse(currentEntries(kubeconfig)).data;
   if (found === undefined) {
     throw new CastleError("kubernetes/kubeconfig", {
@@ -39,7 +50,6 @@ export function readCredentials(kubeconfig: Secret) {
   const others = cluster.extensions?.find(({ name }) => name === ALTERNATIVES)?.extension;
   return {
     server: new URL(cluster.server),
-    /** Other addresses of the same API. */
     alternatives: (alternativesShape.safeParse(others).data?.servers ?? []).map((server) => new URL(server)),
     token: user.token,
     tls: omitUndefined({

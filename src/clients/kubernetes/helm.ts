@@ -122,12 +122,18 @@ function listSecretTexts(value: unknown): readonly string[] {
   return [...String(value).split("\n"), Buffer.from(String(value)).toString("base64")];
 }
 
+export interface HelmRevision {
+  readonly status: string;
+  readonly version: number;
+  readonly path: string;
+}
+
 /** The newest revision of a release, with the path of its Secret. */
 export async function readRevision(
   api: KubernetesApi,
   { release, namespace }: BootstrapChart,
   signal: AbortSignal,
-) {
+): Promise<HelmRevision | undefined> {
   const secrets = await listMetadata(api, Secrets, {
     namespace,
     labelSelector: `owner=helm,name=${release}`,

@@ -17,10 +17,13 @@ const kubeconfigShape = z.object({
 });
 
 /** The raw cluster and user entries of a context. */
-export type KubeconfigEntries = NonNullable<ReturnType<typeof currentEntries>>;
+export interface KubeconfigEntries {
+  readonly cluster: Record<string, unknown>;
+  readonly user: Record<string, unknown>;
+}
 
 /** The entries of the current context, if there is one. */
-export function currentEntries(kubeconfig: Secret) {
+export function currentEntries(kubeconfig: Secret): KubeconfigEntries | undefined {
   const found = kubeconfigShape.safeParse(parse(kubeconfig.reveal())).data;
   const context = found?.contexts.find(({ name }) => name === found["current-context"])?.context;
   const cluster = found?.clusters.find(({ name }) => name === context?.cluster)?.cluster;

@@ -8,10 +8,13 @@ export function isNetworkAgent({ hostNetwork, volumes }: PodSpec): boolean {
   return hostNetwork && volumes.some(({ hostPath }) => hostPath?.path.startsWith("/etc/cni") === true);
 }
 
-export type AgentCount = Awaited<ReturnType<typeof readNetworkAgents>>;
+export interface AgentCount {
+  readonly ready: number;
+  readonly wanted: number;
+}
 
 /** Counts the agents of the whole cluster. @throws CastleError kubernetes/… */
-export async function readNetworkAgents(api: Api, signal: AbortSignal) {
+export async function readNetworkAgents(api: Api, signal: AbortSignal): Promise<AgentCount> {
   const daemonSets = await list(api, DaemonSets, { signal });
   const agents = daemonSets.filter(({ spec }) => isNetworkAgent(spec.template.spec));
   return {

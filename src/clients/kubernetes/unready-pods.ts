@@ -1,11 +1,24 @@
-import { listWaiting } from "./container-state.ts";
+import { listWaiting, type WaitCause } from "./container-state.ts";
 import { objectPath } from "./model/kind.ts";
 import { isReady, isTerminating } from "./model/meta.ts";
-import { findWorkload, type Pod, Pods, UNFINISHED } from "./model/pod.ts";
+import { findWorkload, type Pod, Pods, UNFINISHED, type PodOwner } from "./model/pod.ts";
 import { type Api, list } from "./model/read.ts";
 import { findRefusal } from "./unschedulable.ts";
 
-export type UnreadyPod = ReturnType<typeof describePod>;
+export interface UnreadyPod {
+  readonly namespace: string;
+  readonly name: string;
+  readonly labels: Record<string, string>;
+  /** The workload that replaces the pod when it is deleted. */
+  readonly owner: PodOwner | undefined;
+  readonly reason: string;
+  /** Why its first waiting container waits. */
+  readonly cause: WaitCause | undefined;
+  /** The image that its node failed to pull. */
+  readonly missingImage: string | undefined;
+  /** One of its main containers is past waiting. */
+  readonly hasStarted: boolean;
+}
 
 /**
  * The pods that should run and are not ready.
@@ -21,21 +34,17 @@ export async function listUnreadyPods(
   return pods.filter((pod) => !isTerminating(pod) && !isReady(pod)).map(describePod);
 }
 
-function describePod(pod: Pod) {
+function describePod(pod: Pod): UnreadyPod {
   const { namespace, name, labels } = pod.metadata;
   const waiting = listWaiting(pod);
   return {
     namespace,
     name,
     labels,
-    /** The workload that replaces the pod when it is deleted. */
     owner: findWorkload(pod),
     reason: findRefusal(pod.status.conditions)?.message ?? waiting[0]?.reason ?? "its pod is not ready",
-    /** Why its first waiting container waits. */
     cause: waiting[0]?.cause,
-    /** The image that its node failed to pull. */
     missingImage: waiting.find(({ cause }) => cause === "pull")?.image,
-    /** One of its main containers is past waiting. */
     hasStarted: pod.status.containerStatuses.some(({ state }) => state.waiting === undefined),
   };
 }

@@ -35,10 +35,12 @@ export interface MachineSurvey {
   readonly hosts: readonly string[];
   readonly imageDatastore: string | undefined;
   /** Compares the machines with a spec, as `castle plan` will. Suggestions are pairs of node name and setting. */
-  review(castle: Castle): {
-    readonly obstacles: readonly string[];
-    /** How new machines would differ, and what prevents creating them. */
-    readonly notes: readonly string[];
-    readonly suggestions: readonly (readonly [string, string])[];
-  };
+  review(castle: Castle): MachineReview;
+}
+
+export interface MachineReview {
+  readonly obstacles: readonly string[];
+  /** How new machines would differ, and what prevents creating them. */
+  readonly notes: readonly string[];
+  readonly suggestions: readonly (readonly [string, string])[];
 }

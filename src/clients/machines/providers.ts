@@ -53,8 +53,13 @@ export async function prefetchTerraform(...args: Parameters<typeof prefetchProvi
 /** The Proxmox hosts that a spec is written for. */
 export type ProxmoxOptions = Pick<ApiAccess, "endpoint" | "trust"> & Pick<DraftOptions, "bridge" | "gateway">;
 
+export interface SpecDraft {
+  readonly text: string;
+  readonly summary: readonly string[];
+}
+
 /** Reads a Proxmox cluster, and returns a spec that fits it. */
-export async function draftSpec(access: ApiAccess, options: DraftOptions) {
+export async function draftSpec(access: ApiAccess, options: DraftOptions): Promise<SpecDraft> {
   return (await import("./proxmox/fit/draft-spec.ts")).draftProxmoxSpec(access, options);
 }
 

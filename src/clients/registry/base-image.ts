@@ -109,10 +109,17 @@ const document = z.looseObject({
 });
 
 /** A base image with nginx: castle's own, nginx's official one or its unprivileged variant. */
-export type BaseImage = Awaited<ReturnType<typeof readBaseImage>>;
+export interface BaseImage {
+  readonly digest: string;
+  readonly layers: readonly Layer[];
+  /** The complete configuration: entry point, user and environment stay unchanged. */
+  readonly document: z.infer<typeof document>;
+  /** Port of its own nginx. */
+  readonly port: number;
+}
 
 /** @throws CastleError build/base, image/layout-broken */
-export async function readBaseImage(folder: string) {
+export async function readBaseImage(folder: string): Promise<BaseImage> {
   const image = await readLayoutImage(folder);
   const { digest } = image.manifest.descriptor;
   const text = await readFile(blobFile(folder, image.config.digest), "utf8");
@@ -136,9 +143,7 @@ export async function readBaseImage(folder: string) {
   return {
     digest,
     layers,
-    /** The complete configuration: entry point, user and environment stay unchanged. */
     document: parsed.data,
-    /** Port of its own nginx. */
     port,
   };
 }

@@ -13,11 +13,17 @@ export const descriptorShape = z.object({
 const index = z.object({ manifests: z.array(descriptorShape).min(1) });
 export const manifestShape = z.object({ config: descriptorShape, layers: z.array(descriptorShape) });
 
+export interface LayoutImage {
+  readonly manifest: { readonly descriptor: Descriptor; readonly bytes: Buffer };
+  readonly config: Descriptor;
+  readonly layers: readonly Descriptor[];
+}
+
 /**
  * The one image of an OCI layout on disk.
  * @throws CastleError image/layout-broken; the blobs of config and layers are not read
  */
-export async function readLayoutImage(folder: string) {
+export async function readLayoutImage(folder: string): Promise<LayoutImage> {
   try {
     const [entry] = index.parse(JSON.parse(await readFile(join(folder, "index.json"), "utf8"))).manifests;
     if (entry === undefined) throw new Error("index.json lists no manifest");

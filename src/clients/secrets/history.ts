@@ -61,11 +61,25 @@ export interface Search {
   readonly identity: () => Promise<Secret>;
 }
 
+export interface FoundVersion {
+  readonly name: string;
+  readonly armored: string;
+  readonly version: Version;
+}
+
+export interface UnknownVersions {
+  readonly found: readonly FoundVersion[];
+  readonly locked: readonly (VersionFile & { readonly isDamaged: boolean })[];
+}
+
 /**
  * The cluster's versions that the known ones do not include. If there is none, this usually decrypts nothing.
  * @returns in `locked`, those that the identity does not open, or that are incomplete
  */
-export async function findUnknownVersions(history: History, { known, bundles, origins, identity }: Search) {
+export async function findUnknownVersions(
+  history: History,
+  { known, bundles, origins, identity }: Search,
+): Promise<UnknownVersions> {
   const found: { readonly name: string; readonly armored: string; readonly version: Version }[] = [];
   const locked: (VersionFile & { readonly isDamaged: boolean })[] = [];
   const seen = new Set(known.flatMap((version) => [identifyVersion(version), ...version.ancestors]));

@@ -48,7 +48,10 @@ interface Entry {
   readonly comment: string | undefined;
   readonly kept: string;
 }
-type Session = Awaited<ReturnType<typeof openSession>>;
+interface Session {
+  readonly call: CallInfisical;
+  readonly entries: Map<string, Entry>;
+}
 
 /** A store in Infisical, with one entry per secret and one folder per cluster, so one project can serve many clusters. */
 export function infisicalStore(settings: InfisicalSettings): SecretStore {
@@ -175,7 +178,7 @@ function describe({ url, project, environment, path }: InfisicalPlace): string {
 }
 
 /** Reads the cluster's folder, once for all calls of a store. */
-async function openSession(place: InfisicalPlace, login: InfisicalSettings["login"]) {
+async function openSession(place: InfisicalPlace, login: InfisicalSettings["login"]): Promise<Session> {
   const call = await connectInfisical(place, login());
   return { call, entries: await readEntries(place, call) };
 }

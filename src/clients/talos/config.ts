@@ -29,7 +29,12 @@ export interface ConfigSecrets {
   readonly diskKey?: Secret | undefined;
 }
 
-export type CastleConfigs = Awaited<ReturnType<typeof renderConfigs>>;
+export interface CastleConfigs {
+  /** Machine configurations by node name, in the cluster's order. */
+  readonly nodes: ReadonlyMap<string, Secret>;
+  /** Has a new client certificate on every call, and no targets; see `withTargets`. */
+  readonly talosconfig: Secret;
+}
 
 /**
  * The machine configurations of all nodes: generated once by `talosctl gen config` with the cluster's version contract,
@@ -41,7 +46,7 @@ export async function renderConfigs(
   castle: Castle,
   environment: NodeEnvironment,
   { bundle, diskKey }: ConfigSecrets,
-) {
+): Promise<CastleConfigs> {
   assertUnlocked(castle);
   return await withScratchFolder(tool, async (folder) => {
     await generateRoles(tool, castle, { bundle }, folder);
@@ -52,9 +57,7 @@ export async function renderConfigs(
       { concurrency: availableParallelism() },
     );
     return {
-      /** Machine configurations by node name, in the cluster's order. */
       nodes: new Map(rendered),
-      /** Has a new client certificate on every call, and no targets; see `withTargets`. */
       talosconfig: new Secret(await readFile(join(folder, "roles", "talosconfig"), "utf8")),
     };
   });

@@ -45,11 +45,19 @@ export function encryptSeparateVolume(
   return { ...document, encryption: buildEncryption(disks.encryption, diskKey) };
 }
 
+export interface PlainVolumes {
+  readonly documents: readonly Readonly<Record<string, unknown>>[];
+  readonly names: readonly string[];
+}
+
 /**
  * Talos cannot encrypt a partition that has a file system, and a node whose configuration asks for that does not boot.
  * @returns the wanted documents without the encryption of such partitions, and the names of those
  */
-export function keepPlainVolumes(wanted: readonly MachinePatch[], active: readonly MachinePatch[]) {
+export function keepPlainVolumes(
+  wanted: readonly MachinePatch[],
+  active: readonly MachinePatch[],
+): PlainVolumes {
   const plain = new Set(active.filter(isPlainPartition).map(({ name }) => name));
   const kept = wanted.filter(
     (document) =>

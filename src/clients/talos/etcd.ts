@@ -5,9 +5,30 @@ import type { CallSettings, TalosClient } from "./client.ts";
 import type { EtcdAlarm } from "./etcd-alarm.ts";
 import { listNodeFolder } from "./files.ts";
 
-export type EtcdMember = Awaited<ReturnType<typeof etcdMembers>>[number];
+export interface EtcdMember {
+  /** 16 hexadecimal digits, as etcdctl and the Talos tools print it. */
+  readonly id: string;
+  /** Empty while the member has never started. */
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  /** A learner has no vote yet. */
+  readonly learner: boolean;
+}
 
-export type EtcdStatus = Awaited<ReturnType<typeof etcdStatus>>;
+export interface EtcdStatus {
+  /** Bytes on disk, and how many of them hold data. */
+  readonly size: number;
+  readonly sizeInUse: number;
+  readonly raftIndex: bigint;
+  /** A missing leader, and the alarms of all members. `etcdAlarms` shows which member raised each. */
+  readonly errors: readonly string[];
+  readonly storageVersion?: string | undefined;
+  readonly id: string;
+  /** The id of the leader as this member sees it; undefined: none. */
+  readonly leader: string | undefined;
+  readonly learner: boolean;
+  readonly version: string;
+}
 
 export interface MemberQuery extends CallSettings {
   /** The queried member's own view, even without quorum; otherwise the cluster's. */
@@ -18,16 +39,16 @@ export interface MemberQuery extends CallSettings {
  * etcd's members in the order of their names.
  * @throws CastleError talos/…
  */
-export async function etcdMembers(client: TalosClient, { local, ...settings }: MemberQuery = {}) {
+export async function etcdMembers(
+  client: TalosClient,
+  { local, ...settings }: MemberQuery = {},
+): Promise<readonly EtcdMember[]> {
   const { members } = await callNode(client, calls.etcdMemberList, { queryLocal: local ?? false }, settings);
   return members
     .map(({ id, hostname, peerUrls, isLearner }) => ({
-      /** 16 hexadecimal digits, as etcdctl and the Talos tools print it. */
       id: memberId(id),
-      /** Empty while the member has never started. */
       name: hostname,
       peerUrls,
-      /** A learner has no vote yet. */
       learner: isLearner,
     }))
     .sort((left, right) => (left.name < right.name ? -1 : 1));
@@ -46,7 +67,7 @@ export async function etcdHasData(client: TalosClient, settings: CallSettings = 
 }
 
 /** The queried member's own state. @throws CastleError talos/… */
-export async function etcdStatus(client: TalosClient, settings: CallSettings = {}) {
+export async function etcdStatus(client: TalosClient, settings: CallSettings = {}): Promise<EtcdStatus> {
   const { memberStatus } = await callNode(client, calls.etcdStatus, {}, settings);
   if (memberStatus === null) {
     throw new CastleError("talos/malformed", {
@@ -56,17 +77,14 @@ export async function etcdStatus(client: TalosClient, settings: CallSettings = {
   const { dbSize, dbSizeInUse, errors, isLearner, leader, raftIndex } = memberStatus;
   return {
     id: memberId(memberStatus.memberId),
-    /** The id of the leader as this member sees it; undefined: none. */
     leader: leader === "0" ? undefined : memberId(leader),
     learner: isLearner,
     version: memberStatus.protocolVersion,
     // The oldest etcd that can open its data, such as 3.6.0. Talos 1.10 does not report it.
     ...(memberStatus.storageVersion === "" ? {} : { storageVersion: memberStatus.storageVersion }),
-    /** Bytes on disk, and how many of them hold data. */
     size: Number(dbSize),
     sizeInUse: Number(dbSizeInUse),
     raftIndex: BigInt(raftIndex),
-    /** A missing leader, and the alarms of all members. `etcdAlarms` shows which member raised each. */
     errors,
   };
 }

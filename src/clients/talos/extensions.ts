@@ -29,15 +29,21 @@ export async function hasExtension(
   return extensions.some(({ spec }) => spec.metadata.name === name);
 }
 
+export interface ImageRecord {
+  readonly schematic: string | undefined;
+  /** The schematic itself, which may have credentials. */
+  readonly text: string | undefined;
+  /** The extensions without their vendor, except those that the Image Factory and the imager add. */
+  readonly names: readonly string[];
+}
+
 /** What the running system has recorded about its image. */
-export async function readImageRecord(client: TalosClient, settings: CallSettings) {
+export async function readImageRecord(client: TalosClient, settings: CallSettings): Promise<ImageRecord> {
   const all = (await listResources(client, extensionStatuses, settings)).map(({ spec }) => spec.metadata);
   const { version, extraInfo } = all.find(({ name }) => name === "schematic") ?? {};
   return {
     schematic: version,
-    /** The schematic itself, which may have credentials. */
     text: extraInfo === "" ? undefined : extraInfo,
-    /** The extensions without their vendor, except those that the Image Factory and the imager add. */
     names: all
       .map(({ name }) => name)
       .filter((name) => !/^(schematic|modules\.dep|embedded-config)$/.test(name)),

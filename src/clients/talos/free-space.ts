@@ -3,13 +3,20 @@ import type { CallSettings, TalosClient } from "./client.ts";
 import { callNode } from "./single-response.ts";
 
 /** In bytes. */
-export type DiskSpace = NonNullable<Awaited<ReturnType<typeof readDiskSpace>>>;
+export interface DiskSpace {
+  readonly size: number;
+  readonly free: number;
+}
 
 /**
  * The space of the file system mounted at a path, if there is one.
  * @throws CastleError talos/…
  */
-export async function readDiskSpace(client: TalosClient, folder: string, settings: CallSettings = {}) {
+export async function readDiskSpace(
+  client: TalosClient,
+  folder: string,
+  settings: CallSettings = {},
+): Promise<DiskSpace | undefined> {
   const { stats } = await callNode(client, calls.mounts, {}, settings);
   const found = stats.find(({ mountedOn }) => mountedOn === folder);
   return found && { size: Number(found.size), free: Number(found.available) };

@@ -10,8 +10,21 @@ const NEUTRAL_PART = /^(bootloader|diskImage|secureboot|overlay)$/;
 /** The parts that have no effect on an installer. */
 const DISK_PART = /^(bootloader|diskImage|secureboot|meta)$/;
 
+export interface InheritedImage {
+  /** The pinned schematic, if upgrades keep it. */
+  readonly schematic: string | undefined;
+  readonly installer: string | undefined;
+  /** The public factory has the pinned schematic, and a machine that boots it waits for its configuration. */
+  readonly isBootable: boolean;
+  /** The installer may have more than the extensions and `kernelArgs`. */
+  readonly hasMore: boolean;
+  readonly platform: "metal" | "nocloud";
+  readonly kernelArgs: readonly string[];
+  readonly meta: string | undefined;
+}
+
 /** What a new machine takes from the image of an adopted one. */
-export function inheritImage(castle: Castle, node: AdoptedNode) {
+export function inheritImage(castle: Castle, node: AdoptedNode): InheritedImage {
   const { kernelArgs: recorded } = node.adopted;
   const link = describeAddressLink(castle, node);
   const platform = selectPlatform(node, link.kind);
@@ -49,14 +62,11 @@ function inheritInstaller(
   // That of a board may have an overlay, without which it does not boot.
   const isIndispensable = isUnknown && node.metal !== undefined;
   return {
-    /** The pinned schematic, if upgrades keep it. */
     schematic: mayShare && (isPreferred || hasMore) ? schematic : undefined,
     installer: mayShare
       ? installer?.replace(/\/\w+(?=-installer[-\w]*\/[0-9a-f]{64}$)/, `/${platform}`)
       : undefined,
-    /** The public factory has the pinned schematic, and a machine that boots it waits for its configuration. */
     isBootable: (isSame || isIndispensable) && isNeutral && installer === undefined,
-    /** The installer may have more than the extensions and `kernelArgs`. */
     hasMore: mayShare && (hasMore || installer !== undefined),
   };
 }

@@ -16,7 +16,17 @@ const STAGES = [
 
 export type MachineStage = (typeof STAGES)[number];
 
-export function defineKind<Fields extends z.ZodRawShape>(namespace: string, type: string, fields: Fields) {
+export interface TalosKind<Fields extends z.ZodRawShape> {
+  readonly namespace: string;
+  readonly type: string;
+  readonly spec: z.ZodObject<z.util.Writeable<Fields>>;
+}
+
+export function defineKind<Fields extends z.ZodRawShape>(
+  namespace: string,
+  type: string,
+  fields: Fields,
+): TalosKind<Fields> {
   return { namespace, type, spec: z.object(fields) };
 }
 

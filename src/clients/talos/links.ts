@@ -5,7 +5,16 @@ import { addressStatuses, defineKind } from "./kinds.ts";
 import { type Kind, listResources } from "./resources.ts";
 
 /** What a running node reports about its network. */
-export type NodeNetwork = Awaited<ReturnType<typeof readNetwork>>;
+export interface NodeNetwork {
+  /** The IPv4 addresses with their prefix, without a VIP. */
+  readonly addresses: readonly { readonly address: string; readonly link: string }[];
+  /** By link, in upper case. */
+  readonly macs: ReadonlyMap<string, string>;
+  readonly dhcpLinks: readonly string[];
+  readonly vips: readonly string[];
+  readonly route: { readonly gateway: string; readonly link: string } | undefined;
+  readonly nameServers: readonly string[];
+}
 
 const text = z.string().catch("");
 
@@ -27,7 +36,7 @@ const resolvers = defineKind("network", "ResolverStatuses.net.talos.dev", {
 });
 
 /** @throws CastleError talos/… */
-export async function readNetwork(client: TalosClient, settings: CallSettings) {
+export async function readNetwork(client: TalosClient, settings: CallSettings): Promise<NodeNetwork> {
   const list = async <Spec>(kind: Kind<Spec>) =>
     (await listResources(client, kind, settings)).map(({ id, spec }) => ({ ...spec, id }));
   const [held, cards, running, table, servers] = await Promise.all([
@@ -45,13 +54,11 @@ export async function readNetwork(client: TalosClient, settings: CallSettings) {
     )
     .sort((one, other) => one.priority - other.priority);
   return {
-    /** The IPv4 addresses with their prefix, without a VIP. */
     addresses: held
       .filter(
         ({ address }) => cidrPattern.test(address) && !vips.some((vip) => address.startsWith(`${vip}/`)),
       )
       .map(({ address, linkName }) => ({ address, link: linkName })),
-    /** By link, in upper case. */
     macs: new Map(cards.map(({ id, hardwareAddr }) => [id, hardwareAddr.toUpperCase()])),
     dhcpLinks: running.filter(({ operator }) => operator === "dhcp4").map(({ linkName }) => linkName),
     vips: vips.filter((vip) => addressPattern.test(vip)),

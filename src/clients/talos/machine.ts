@@ -4,17 +4,21 @@ import { callNode } from "./single-response.ts";
 import { type ApplyMode, calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 
-export type MachineVersion = Awaited<ReturnType<typeof getVersion>>;
+export interface MachineVersion {
+  /** With the leading v. */
+  readonly talos: string;
+  /** For example amd64. */
+  readonly architecture: string;
+  /** For example container, nocloud, metal. */
+  readonly platform: string;
+}
 
 /** @throws CastleError talos/… */
-export async function getVersion(client: TalosClient, settings: CallSettings = {}) {
+export async function getVersion(client: TalosClient, settings: CallSettings = {}): Promise<MachineVersion> {
   const answer = await callNode(client, calls.version, {}, settings);
   return {
-    /** With the leading v. */
     talos: answer.version?.tag ?? "",
-    /** For example amd64. */
     architecture: answer.version?.arch ?? "",
-    /** For example container, nocloud, metal. */
     platform: answer.platform?.name ?? "",
   };
 }

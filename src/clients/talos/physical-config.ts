@@ -13,10 +13,22 @@ import { listResources } from "./resources.ts";
 
 /* The configuration of a physical machine names a disk and a network card, which only the machine itself knows. */
 
-export type NodeLink = NonNullable<Awaited<ReturnType<typeof findNodeLink>>>;
+export interface NodeLink {
+  readonly name: string;
+  /** Lower case. */
+  readonly mac: string;
+  /** False for a bond, a bridge or a VLAN. */
+  readonly isCard: boolean;
+  /** All cards of the machine. */
+  readonly cards: readonly Card[];
+}
 
 /** The link that has this address now. Also available in maintenance mode. @throws CastleError talos/… */
-export async function findNodeLink(client: TalosClient, address: string, settings: CallSettings) {
+export async function findNodeLink(
+  client: TalosClient,
+  address: string,
+  settings: CallSettings,
+): Promise<NodeLink | undefined> {
   const [addresses, links] = await Promise.all([
     listResources(client, addressStatuses, settings),
     listResources(client, networkLinks, settings),
@@ -41,11 +53,8 @@ export async function findNodeLink(client: TalosClient, address: string, setting
   const { hardwareAddr: mac, kind } = link.spec;
   return {
     name: link.id,
-    /** Lower case. */
     mac,
-    /** False for a bond, a bridge or a VLAN. */
     isCard: kind === "",
-    /** All cards of the machine. */
     cards,
   };
 }

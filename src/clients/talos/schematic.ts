@@ -6,6 +6,7 @@ import { minorOf } from "../../spec/versions.ts";
 import { sha256 } from "../../support/sha256.ts";
 import { inheritImage, joinArgs } from "./inherited-image.ts";
 import { META_NETWORK_KEY } from "./meta-network.ts";
+import type { LiveImage } from "./read-image.ts";
 
 export const TALOS_FACTORY = "https://factory.talos.dev";
 
@@ -90,8 +91,17 @@ function selectSource(castle: Castle, node: ImageNode): Partial<Adoption> {
   return node.adopted.isSuccessor ? inheritImage(castle, node) : node.adopted;
 }
 
+export interface InstallerImage {
+  readonly platform: string;
+  readonly extensions: readonly string[];
+  readonly kernelArgs: readonly string[];
+  readonly overlay: LiveImage["overlay"];
+  readonly schematic: string;
+  readonly installer: string | undefined;
+}
+
 /** What upgrades install on the node. */
-export function describeInstaller(castle: Castle, node: ImageNode) {
+export function describeInstaller(castle: Castle, node: ImageNode): InstallerImage {
   const { extensions, metal, adopted } = node;
   const source = selectSource(castle, node);
   const kernelArgs = joinArgs(source.kernelArgs ?? [], castle.talos.kernelArgs);
@@ -156,19 +166,26 @@ export function digestSchematics(castle: Castle): string {
 /** Proxmox infers the format from the file extension, and does not decompress imports. */
 export const IMAGE_FORMAT = "qcow2";
 
+export interface FactoryImage {
+  /** 12 hexadecimal digits that differ for each schematic, and with secure boot. */
+  readonly id: string;
+  /** The node has neither extensions of its own nor secure boot. */
+  readonly isCommon: boolean;
+  readonly url: string;
+  /** Includes the cluster name, so deleting one cluster never deletes another cluster's image. */
+  readonly baseName: string;
+}
+
 /** The factory's disk image for a node. */
-export function locateDiskImage(castle: Castle, node: ImageNode) {
+export function locateDiskImage(castle: Castle, node: ImageNode): FactoryImage {
   const { name, talos } = castle;
   const [{ schematic, platform }, variant] = [describeImage(castle, node), nameVariant(node)];
   const fullId = variant === "" ? schematic : sha256(schematic + variant);
   const id = fullId.slice(0, 12);
   return {
-    /** 12 hexadecimal digits that differ for each schematic, and with secure boot. */
     id,
-    /** The node has neither extensions of its own nor secure boot. */
     isCommon: fullId === nodeSchematicId(castle, talos),
     url: `${TALOS_FACTORY}/image/${schematic}/${talos.version}/${platform}-amd64${variant}.${IMAGE_FORMAT}`,
-    /** Includes the cluster name, so deleting one cluster never deletes another cluster's image. */
     baseName: `talos-${talos.version}-${id}-${name}`,
   };
 }

@@ -48,7 +48,10 @@ export function replaceCredentials(
 }
 
 /** Where a talosconfig sends its calls: `endpoints` are dialed (host or host:port), `nodes` answer through them. */
-export type TalosconfigTargets = ReturnType<typeof readTargets>;
+export interface TalosconfigTargets {
+  readonly endpoints: readonly string[];
+  readonly nodes: readonly string[];
+}
 
 /**
  * The same talosconfig with other targets: forwards on 127.0.0.1 for a lab, the nodes' own addresses on Proxmox.
@@ -64,7 +67,7 @@ export function withTargets(talosconfig: Secret, targets: TalosconfigTargets): S
 }
 
 /** Where a talosconfig's current context sends its calls. @throws CastleError talos/malformed */
-export function readTargets(talosconfig: Secret) {
+export function readTargets(talosconfig: Secret): TalosconfigTargets {
   const { endpoints, nodes } = readTalosconfig(talosconfig).current;
   return { endpoints: endpoints ?? [], nodes: nodes ?? [] };
 }

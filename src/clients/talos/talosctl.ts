@@ -40,17 +40,23 @@ function locate(path: Talosctl["path"]): Promise<string> | string {
   return typeof path === "string" ? path : path();
 }
 
-export type TalosctlAnswer = Awaited<ReturnType<typeof tryTalosctl>>;
+export interface TalosctlAnswer {
+  readonly stdout: string;
+  /** Empty if talosctl accepted its input. They may quote values of patches: see `hidePatchValues`. */
+  readonly rejections: readonly string[];
+}
 
 /** Runs talosctl on the user's patches. @throws CastleError command/… */
-export async function tryTalosctl({ path, signal }: Talosctl, args: readonly string[]) {
+export async function tryTalosctl(
+  { path, signal }: Talosctl,
+  args: readonly string[],
+): Promise<TalosctlAnswer> {
   // Exit code 2 is a panic, which a key without a value can cause.
   const options = { timeout: TIMEOUT_MS, accept: [1, 2], signal };
   const { exitCode, stdout, stderr } = await run(await locate(path), args, options);
   // `run` drops the last line break, which may belong to a file or manifest.
   return {
     stdout: `${stdout}\n`,
-    /** Empty if talosctl accepted its input. They may quote values of patches: see `hidePatchValues`. */
     rejections: exitCode === 0 ? [] : parseRejections(stderr),
   };
 }

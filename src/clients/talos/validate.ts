@@ -3,7 +3,7 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import pMap from "p-map";
-import type { Castle, CastleNode, UserPatch } from "../../spec/castle.ts";
+import type { Castle, CastleNode, UserPatch, MachinePatch } from "../../spec/castle.ts";
 import { isMapping } from "../../spec/config-tree.ts";
 import { isContainer } from "../../spec/driver.ts";
 import type { Path } from "../../spec/problem.ts";
@@ -33,11 +33,16 @@ export const UNUSED_DISK_KEY = new Secret("only for validation");
 /** Locating a problem takes several runs of talosctl. */
 const MAX_PROBLEMS = 5;
 
+export interface DistinctConfig {
+  readonly node: CastleNode;
+  readonly patches: readonly [MachinePatch, ...UserPatch["content"][]];
+}
+
 /**
  * One node for each combination of role, patches and what these can conflict with. The other nodes differ only in names,
  * addresses and labels, which the spec's own checks cover.
  */
-export function listDistinctConfigs(castle: Castle, environment: NodeEnvironment) {
+export function listDistinctConfigs(castle: Castle, environment: NodeEnvironment): readonly DistinctConfig[] {
   const keys = castle.nodes.map((node) => {
     const text = JSON.stringify(listUserPatches(castle, node).map(({ content }) => content));
     const mentioned = [node.name, node.mac, ...node.nics.map(({ mac }) => mac)].filter(

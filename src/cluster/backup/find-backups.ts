@@ -22,10 +22,12 @@ import {
   measureDistance,
   nameHypervisor,
   sortByOrigin,
+  type Reader,
 } from "./files/origin.ts";
 import { putMisdatedLast, selectOrdered, sortByDate } from "./files/order.ts";
 import type { ClaimState } from "../volumes/documents.ts";
 import { LOOK_DEADLINE_MS, openBackupStorage, openStorageAt } from "./open-storage.ts";
+import type { BackupContents } from "./files/contents.ts";
 
 export interface BackupLocation {
   readonly storage: BackupStorage;
@@ -35,7 +37,7 @@ export interface BackupLocation {
   readonly fileKey?: Secret | undefined;
 }
 
-interface FoundBackup extends BackupLocation {
+export interface FoundBackup extends BackupLocation {
   /** An argument for `castle restore` that means the same backup later, from any folder. */
   readonly argument: string;
 }
@@ -155,7 +157,7 @@ export async function readBackup({ storage, name }: BackupLocation): Promise<Buf
   });
 }
 
-export async function decryptBackup(context: HostContext, file: BackupLocation) {
+export async function decryptBackup(context: HostContext, file: BackupLocation): Promise<BackupContents> {
   return openStoredBackup(file, await readBackup(file), await loadUserIdentity(context, file.name));
 }
 
@@ -201,8 +203,14 @@ export async function findNewestBackup(context: CastleContext): Promise<string |
   return isOld(newest.taken, context.now()) ? `${newest.name} --allow-old` : newest.name;
 }
 
+export interface PreparedSearch {
+  readonly reader: Reader;
+  readonly now: Date;
+  readonly select: (stored: readonly StoredBackup[]) => readonly StoredBackup[];
+}
+
 /** Selects as `preferOwnBackups` does, and warns only once. */
-export async function prepareSearch(context: CastleContext) {
+export async function prepareSearch(context: CastleContext): Promise<PreparedSearch> {
   const reader = { hypervisor: nameHypervisor(context.castle), cluster: await readClusterId(context) };
   let { report } = context;
   const select = (stored: readonly StoredBackup[]) => {

@@ -11,11 +11,13 @@ import {
 import type { ChangeReview } from "../plan/change-review.ts";
 import type { Confirm } from "../infrastructure/castle-run.ts";
 
+export type Agreement = (review: ChangeReview, question?: string) => Promise<void>;
+
 /** Returns a function that stops at a refusal, and asks for what the user has not agreed to yet. */
 export function createAgreement(
   { ask, report }: Pick<HostContext, "ask" | "report">,
   yes: boolean | undefined,
-) {
+): Agreement {
   const agreed: Effect[] = [];
   let isAsked = false;
   const shown = new Set<string>();

@@ -4,7 +4,7 @@ import { findTalosctl } from "../tools/programs.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { type Effect, hasEffect, isDestructive, selectAffected } from "../infrastructure/effects.ts";
 import { saveOwnKeys } from "../platform/sops-secret.ts";
-import { type createAgreement, subtractEffects } from "./agreement.ts";
+import { type Agreement, subtractEffects } from "./agreement.ts";
 import { noteRestores } from "../backup/restore/backup-copies.ts";
 import {
   checkScheduleAccess,
@@ -22,12 +22,21 @@ import { trySuccessors } from "./successors.ts";
 import { saveLiteralsBeforeLoss } from "./values.ts";
 import { CONFIGURING, openVersionGuard } from "./version-guard.ts";
 import { recordStop, recordVolumes, recordWipe } from "../backup/loss/volume-record.ts";
+import type { ScheduleAccess } from "../backup/location/access.ts";
+import type { Secret } from "../../support/secret.ts";
 
-type Agreed<P> = Reviewed<P> &
-  Awaited<ReturnType<typeof prepareChange>> & { readonly ask: ReturnType<typeof createAgreement> };
+type Agreed<P> = Reviewed<P> & PreparedChange & { readonly ask: Agreement };
+
+export interface PreparedChange {
+  readonly keys: readonly Secret[];
+  readonly schedule: { readonly access: ScheduleAccess | undefined } | undefined;
+}
 
 /** Reads what the change needs from this machine, so that a missing key is reported before the lock is taken. */
-export async function prepareChange<P extends ChangePlan, T>(context: CastleContext, change: Change<P, T>) {
+export async function prepareChange<P extends ChangePlan, T>(
+  context: CastleContext,
+  change: Change<P, T>,
+): Promise<PreparedChange> {
   await change.prepare?.();
   const changesPlatform = change.overwrite !== undefined && context.castle.gitops !== undefined;
   return {

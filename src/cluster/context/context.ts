@@ -63,21 +63,30 @@ export interface CastleContext extends HostContext, SpecFile {
   readonly isTemporary?: boolean;
 }
 
+export interface UserPaths {
+  readonly parts: string;
+  /** One folder for each lab. */
+  readonly labs: string;
+  /** One folder for each cluster name, with all versions of its secret store. */
+  readonly secrets: string;
+  /** One folder for each cluster name: the location of its backups, unless castle.yaml has `backup.to`. */
+  readonly backups: string;
+  /** The age identity that decrypts secrets. */
+  readonly identity: string;
+  /** castle's own installation: `parts/` with the pinned modules is in it. */
+  readonly installation: string;
+}
+
 /** Files that belong to a user or a machine rather than to one cluster (XDG base directories). */
-export function resolvePaths({ env, executable }: Pick<HostContext, "env" | "executable">) {
+export function resolvePaths({ env, executable }: Pick<HostContext, "env" | "executable">): UserPaths {
   const home = env["HOME"] ?? homedir();
   const state = join(env["XDG_STATE_HOME"] || join(home, ".local", "state"), "castle");
   return {
     parts: env["CASTLE_PARTS"] ?? join(env["XDG_CACHE_HOME"] ?? join(home, ".cache"), "castle", "parts"),
-    /** One folder for each lab. */
     labs: env["CASTLE_LABS"] ?? join(state, "labs"),
-    /** One folder for each cluster name, with all versions of its secret store. */
     secrets: join(state, "secrets"),
-    /** One folder for each cluster name: the location of its backups, unless castle.yaml has `backup.to`. */
     backups: resolve(home, env["XDG_DATA_HOME"] || join(".local", "share"), "castle", "backups"),
-    /** The age identity that decrypts secrets. */
     identity: join(env["XDG_CONFIG_HOME"] ?? join(home, ".config"), "castle", "identity"),
-    /** castle's own installation: `parts/` with the pinned modules is in it. */
     installation: dirname(dirname(executable)),
   };
 }

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { acquireClone } from "../../clients/git/cached-clone.ts";
 import type { GitCredentials } from "../../clients/git/credentials.ts";
-import { Repository } from "../../clients/git/repository.ts";
+import { Repository, type Tip } from "../../clients/git/repository.ts";
 import type { PlatformEndpoints } from "../infrastructure/infrastructure.ts";
 import { readGitAccess } from "../platform/gitops/git-access.ts";
 import type { SecretStore } from "../../clients/secrets/store.ts";
@@ -21,13 +21,19 @@ export interface ManifestsOptions {
 }
 
 /** A clone of the GitOps repository that this run uses alone. */
-type ManifestsClone = Awaited<ReturnType<typeof openManifests>>;
+interface ManifestsClone {
+  readonly repository: Repository;
+  /** Undefined if it was not fetched, or could not be: the next fetch reports the reason. */
+  readonly tip: Promise<Tip | undefined>;
+  /** Leaves the clone to the next run. */
+  readonly close: () => Promise<void>;
+}
 
 export async function openManifests(
   context: HostContext,
   access: ManifestsAccess,
   { fetchTip = false }: ManifestsOptions = {},
-) {
+): Promise<ManifestsClone> {
   const { url, branch, email, credentials } = access;
   const clone = await acquireClone(join(publishCacheFolder(context), "manifests"), access);
   try {
@@ -43,9 +49,7 @@ export async function openManifests(
     const tip = fetchTip ? repository.fetchTip().catch(() => undefined) : Promise.resolve(undefined);
     return {
       repository,
-      /** Undefined if it was not fetched, or could not be: the next fetch reports the reason. */
       tip,
-      /** Leaves the clone to the next run. */
       close: async () => {
         await tip;
         await clone.release();

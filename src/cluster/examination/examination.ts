@@ -224,8 +224,13 @@ export function reachableControlPlanes(examination: Examination): readonly Reach
   return reachableNodes(examination).filter(({ node }) => node.role === "controlplane");
 }
 
+export interface RunningVersions {
+  readonly Talos: readonly string[];
+  readonly Kubernetes: readonly string[];
+}
+
 /** The running versions, including duplicates. */
-export function runningVersions(examination: Examination) {
+export function runningVersions(examination: Examination): RunningVersions {
   const { cluster } = examination;
   return {
     Talos: reachableNodes(examination).map(({ talos }) => talos),

@@ -3,7 +3,7 @@ import { Pods } from "../../clients/kubernetes/model/pod.ts";
 import { measureAge } from "./age.ts";
 import type { DoctorInput } from "./rule.ts";
 import type { Examination } from "./examination.ts";
-import { endpointsOf } from "../../manifests/read/objects/endpoints.ts";
+import { endpointsOf, type Endpoint } from "../../manifests/read/objects/endpoints.ts";
 import { parseObject, selectObjects } from "../../manifests/read/objects/live-objects.ts";
 import { type PodTemplate, declaresPort } from "../../manifests/read/objects/pods.ts";
 import type { ServiceObject } from "../../manifests/read/objects/services.ts";
@@ -37,7 +37,13 @@ export function listOpenPorts(
 }
 
 /** A ready pod behind a port of a Service. */
-export type Hop = ReturnType<typeof traceHops>[number];
+export interface Hop {
+  readonly endpoint: Endpoint;
+  /** The target port; undefined if the EndpointSlice does not have it. */
+  readonly target: number | undefined;
+  /** As `listOpenPorts` returns them. */
+  readonly open: readonly number[] | undefined;
+}
 
 /**
  * Lists the ready pods behind a Service port. A named target port selects only the pods that declare it. If none does,
@@ -48,14 +54,12 @@ export function traceHops(
   manifests: DoctorInput["manifests"],
   service: ServiceObject,
   port: ServiceObject["ports"][number] | undefined,
-) {
+): readonly Hop[] {
   const hops = endpointsOf(service, manifests)
     .filter(({ ready }) => ready)
     .map((endpoint) => ({
       endpoint,
-      /** The target port; undefined if the EndpointSlice does not have it. */
       target: endpoint.ports.get(port?.name ?? ""),
-      /** As `listOpenPorts` returns them. */
       open: listOpenPorts(examination, endpoint),
     }));
   const selected = hops.filter(({ target }) => target !== undefined);

@@ -30,8 +30,13 @@ export function listAgents({ cni }: NetworkChoice, cluster: ClusterExamination):
   return [findSystemWorkload(cluster, "DaemonSet", cni === "flannel" ? "kube-flannel" : "cilium")];
 }
 
+export interface UnconnectedNode {
+  readonly name: string;
+  readonly message: string;
+}
+
 /** The nodes whose kubelet finds no CNI configuration, with its message. */
-export function listUnconnectedNodes({ nodes }: ClusterExamination) {
+export function listUnconnectedNodes({ nodes }: ClusterExamination): readonly UnconnectedNode[] {
   return nodes.flatMap(({ name, badConditions }) =>
     badConditions.flatMap(({ message }) =>
       message.includes("NetworkPluginNotReady") ? { name, message } : [],

@@ -51,7 +51,7 @@ export async function assertLabReadable(
   context: HostContext,
   { lab, owner, settings }: LabFolders,
   exit: ExitCode = 4,
-) {
+): Promise<void> {
   // All labs share the folder above `owner`, so that is also unreadable if only others exist.
   if (!(await isDenied(settings)) && !((await isDenied(owner)) && (await labExists(context, lab)))) return;
   throw new CastleError("lab/other-user", {

@@ -14,12 +14,9 @@ import { getShare, type MachineSources } from "./providers.ts";
 
 const recordShape = z.object({
   generation: z.int(),
-  /** The last generation that may have changed a CA. */
   authority: z.int(),
-  /** Without "castle". */
   command: z.string(),
   at: z.string(),
-  /** Hashes of the cluster's current and former IDs. */
   clusters: z.array(z.string()),
 });
 
@@ -39,8 +36,21 @@ function hashCluster(bundle: Secret): string {
   return hashShort(clusterIdentity(bundle).id);
 }
 
+export interface LastRotation {
+  readonly generation: number;
+  /** The last generation that may have changed a CA. */
+  readonly authority: number;
+  /** Without "castle". */
+  readonly command: string;
+  readonly at: string;
+  /** Hashes of the cluster's current and former IDs. */
+  readonly clusters: readonly string[];
+}
+
 /** The last rotation of the store's cluster. */
-export async function readLastRotation(run: MachineSources & { readonly store: Store }) {
+export async function readLastRotation(
+  run: MachineSources & { readonly store: Store },
+): Promise<LastRotation | undefined> {
   const { data } = recordShape.safeParse(parseJson((await (await openNote(run))?.read()) ?? ""));
   const bundle = data && (await run.store.get("talos-secrets"));
   return bundle !== undefined && data?.clusters.includes(hashCluster(bundle)) === true ? data : undefined;

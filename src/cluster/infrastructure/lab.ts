@@ -11,14 +11,14 @@ import { Secret } from "../../support/secret.ts";
 import { labEnvironment } from "../../clients/talos/node-environment.ts";
 import { type Infrastructure, type PlatformEndpoints, repositoryFromSpec } from "./infrastructure.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import type { resolveVmImages } from "../../parts/vm-images.ts";
+import type { VmImages } from "../../parts/vm-images.ts";
 
 /** Parts on this machine that the lab needs to change a cluster rather than just inspect it. */
 export interface LabInfrastructureParts {
   /** Resolved together with the platform, because other commands do not need them. */
   readonly platform?: () => Promise<LabPlatformParts>;
   /** For the cluster's versions and nodes, which an upgrade or `scale` changes. */
-  readonly vmImages?: (castle: Castle) => ReturnType<typeof resolveVmImages>;
+  readonly vmImages?: (castle: Castle) => Promise<VmImages>;
   /** Resolved when a claim is first copied, because a cluster without claims does not need them. */
   readonly moverImages?: () => Promise<readonly StoreImage[]>;
 }
@@ -82,8 +82,8 @@ export function createLabInfrastructure(
     provideImages: async () => {
       if (vmImages === undefined || listLabVms(castle).length === 0) return;
       const { disks, installers } = await vmImages(castle);
-      await control.call("images", { images: installers });
-      await control.call("disks", { disks });
+      await control.call("images", { images: [...installers] });
+      await control.call("disks", { disks: [...disks] });
     },
     provideMoverImage: async () => {
       const images = (await moverImages?.()) ?? [];

@@ -1,8 +1,9 @@
 import { APID_PORT } from "./client-config.ts";
 import type { CastleNode } from "../../spec/castle.ts";
-import { TalosClient } from "../../clients/talos/client.ts";
+import { TalosClient, type Endpoint } from "../../clients/talos/client.ts";
 import type { Credentials } from "../../clients/talos/talosconfig.ts";
 import type { Infrastructure } from "./infrastructure.ts";
+import type { OwnershipQuery } from "../../clients/talos/node-ownership.ts";
 
 /** A node of the spec, or a machine that only etcd lists. */
 type NodeAddress = Pick<CastleNode, "name" | "address">;
@@ -18,7 +19,7 @@ export class NodeClients {
     this.credentials = credentials;
   }
 
-  endpoint(node: NodeAddress) {
+  endpoint(node: NodeAddress): Promise<Endpoint> {
     return this.#run.infrastructure.reach(node.address, APID_PORT);
   }
 
@@ -38,7 +39,11 @@ export class NodeClients {
 }
 
 /** The arguments of `queryOwnership` for one node. */
-export async function prepareOwnershipQuery(clients: NodeClients, node: NodeAddress, signal: AbortSignal) {
+export async function prepareOwnershipQuery(
+  clients: NodeClients,
+  node: NodeAddress,
+  signal: AbortSignal,
+): Promise<OwnershipQuery> {
   const endpoint = await clients.endpoint(node);
   return { endpoint, name: node.name, credentials: clients.credentials, signal };
 }

@@ -40,6 +40,8 @@ export class FoundControlPlanes {
   };
 }
 
+export type BootstrapOutcome = "bootstrapped" | "already-bootstrapped";
+
 /**
  * Bootstraps etcd on the first control plane, once in a cluster's life. It never does so if etcd has data on any
  * control plane, because a second bootstrap would create a second cluster. It always uses the same node, because Talos
@@ -51,7 +53,7 @@ export async function bootstrapOnce(
   run: RestoringRun,
   clients: NodeClients,
   fresh: boolean,
-): Promise<"bootstrapped" | "already-bootstrapped"> {
+): Promise<BootstrapOutcome> {
   const planes = controlPlanes(run.castle);
   const [first] = planes;
   if (first === undefined) throw new Error("expected at least one control plane");

@@ -10,7 +10,7 @@ import {
 } from "../../clients/talos/config.ts";
 import { needsDiskKey } from "../../clients/talos/disk-encryption.ts";
 import { generateSecrets } from "../../clients/talos/secrets.ts";
-import { readCredentials, replaceCredentials } from "../../clients/talos/talosconfig.ts";
+import { readCredentials, replaceCredentials, type Credentials } from "../../clients/talos/talosconfig.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import {
   applyPhase,
@@ -23,7 +23,10 @@ import {
 import { readRunningConfigs } from "./preconditions.ts";
 
 /** The cluster's identity: the configurations of its nodes, and castle's own credentials for them. */
-export type CastleIdentity = Awaited<ReturnType<typeof renderIdentity>>;
+export interface CastleIdentity {
+  readonly configs: CastleConfigs;
+  readonly credentials: Credentials;
+}
 
 /** The configuration of one node. */
 export function getNodeConfig(
@@ -60,7 +63,7 @@ export async function ensureIdentity(run: IdentityRun): Promise<CastleIdentity> 
  * Reads the cluster's secrets from the store, or creates and saves them for a new cluster before anything uses them,
  * and renders all machine configurations.
  */
-export async function renderIdentity(run: IdentityRun) {
+export async function renderIdentity(run: IdentityRun): Promise<CastleIdentity> {
   const { castle, home, infrastructure, store, programs, signal } = run;
   const tool = { path: programs.talosctl, folder: home.talos, signal };
   let bundle = await store.get("talos-secrets");

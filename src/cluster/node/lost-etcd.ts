@@ -37,11 +37,19 @@ export async function confirmEmptyEtcd(run: CastleRun): Promise<void> {
   );
 }
 
+export interface EmptyEtcdPlan {
+  readonly survivors: readonly CastleNode[];
+  readonly note: string;
+}
+
 /**
  * For the plan of a run in which every control plane is new. Undefined: no etcd has been lost.
  * @param configured the nodes that run with a configuration
  */
-export async function planEmptyEtcd(run: CastleRun, configured: readonly CastleNode[]) {
+export async function planEmptyEtcd(
+  run: CastleRun,
+  configured: readonly CastleNode[],
+): Promise<EmptyEtcdPlan | undefined> {
   const { awaitedRestore } = await readLedger(run.home);
   if (awaitedRestore !== undefined)
     return {

@@ -1,6 +1,6 @@
 import type { Step } from "../../support/journal/step.ts";
 import { machineAddress } from "../../clients/machines/address.ts";
-import { describeChange } from "../../clients/machines/plan.ts";
+import { describeChange, type ResourceChange } from "../../clients/machines/plan.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { hasGuestAgent } from "../../spec/driver.ts";
 import { listUserPatches } from "../../spec/patch-translation.ts";
@@ -19,10 +19,25 @@ import { machineState } from "../../clients/talos/stage.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { planMachineChange } from "../infrastructure/machines.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
-import { compareConfigs, needsReboot } from "./config-diff.ts";
+import { compareConfigs, needsReboot, type ConfigDifference } from "./config-diff.ts";
 
 /** The difference between a configured node and the spec. `plan` prints it, and `up` applies it. */
-export type NodeChange = Awaited<ReturnType<typeof planNodeChange>>;
+export interface NodeChange {
+  /** The version that the node runs. */
+  readonly talos: string;
+  /** Whether the machine needs the guest agent's device. */
+  readonly guestAgent: boolean;
+  /** What can be changed only while the machine is off. */
+  readonly machine: ResourceChange | undefined;
+  readonly differences: readonly ConfigDifference[];
+  /** The configuration to apply; undefined: there is no difference, or it is deferred. */
+  readonly config: Secret | undefined;
+  /** Why the differences are not applied. */
+  readonly deferred: string | undefined;
+  /** Separate partitions that were created without encryption, and stay so until the node is replaced. */
+  readonly plainVolumes: readonly string[];
+  readonly restarts: boolean;
+}
 
 interface Wanted {
   /** Undefined: the configuration is not compared. */
@@ -36,7 +51,7 @@ export async function planNodeChange(
   clients: NodeClients,
   node: CastleNode,
   { config, forceGuestAgent = false }: Wanted,
-) {
+): Promise<NodeChange> {
   const { signal } = run;
   const client = await clients.trusted(node);
   const [{ talos }, active = "", runsAgent, { stage, unmet }] = await Promise.all([
@@ -74,18 +89,12 @@ export async function planNodeChange(
     ({ name, reason }) => name === "services" && (stage === "booting" || reason.includes("etcd not running")),
   );
   return {
-    /** The version that the node runs. */
     talos,
-    /** Whether the machine needs the guest agent's device. */
     guestAgent,
-    /** What can be changed only while the machine is off. */
     machine,
     differences,
-    /** The configuration to apply; undefined: there is no difference, or it is deferred. */
     config: applied.length === 0 ? undefined : wanted,
-    /** Why the differences are not applied. */
     deferred,
-    /** Separate partitions that were created without encryption, and stay so until the node is replaced. */
     plainVolumes,
     restarts:
       machine !== undefined || (!isActive && applied.some(({ path }) => isStuck || needsReboot(path, talos))),

@@ -17,7 +17,8 @@ const noteShape = z.object({
 /** The worker that an upgrade has added, kept in the cluster's home until it is gone. */
 export type SpareWorker = z.infer<typeof noteShape>;
 
-export const spareNoteFile = ({ folder }: Pick<CastleHome, "folder">) => join(folder, "upgrade-spare.json");
+export const spareNoteFile = ({ folder }: Pick<CastleHome, "folder">): string =>
+  join(folder, "upgrade-spare.json");
 
 /** Undefined: there is none. */
 export async function readSpare(home: Pick<CastleHome, "folder">): Promise<SpareWorker | undefined> {

@@ -21,7 +21,7 @@ export interface NodeChangePlan extends ChangePlan {
 
 export const NO_CHANGES = { edit: [], votes: [], occupied: [], records: [] } as const;
 
-export function planMachine(change: PlannedMachine["change"]) {
+export function planMachine(change: PlannedMachine["change"]): (node: CastleNode) => PlannedMachine {
   const ofPhysical = change === "deleted" || change === "made anew" ? "wiped" : change;
   return ({ name, address, metal }: CastleNode): PlannedMachine => ({
     name,

@@ -24,11 +24,21 @@ export interface ComparedSecret {
 
 type ComparisonRun = Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">;
 
+export interface SecretComparison {
+  readonly description: string;
+  readonly pairs: readonly ComparedSecret[];
+  /** Names of secrets that the store does not have yet. */
+  readonly pending: readonly string[];
+}
+
 /**
  * Compares the secret store with the Secrets that castle itself creates in the cluster.
  * @throws CastleError secrets/…, kubernetes/…, lifecycle/not-raised
  */
-export async function compareSecrets(run: ComparisonRun, kubeconfig: Secret | undefined) {
+export async function compareSecrets(
+  run: ComparisonRun,
+  kubeconfig: Secret | undefined,
+): Promise<SecretComparison> {
   const { castle, store } = run;
   const pending = (await store.list()).flatMap((secret) => (secret.pending ? [secret.name] : []));
   const { description } = store;
@@ -44,7 +54,6 @@ export async function compareSecrets(run: ComparisonRun, kubeconfig: Secret | un
     return {
       description,
       pairs: pairs.flat(),
-      /** Names of secrets that the store does not have yet. */
       pending,
     };
   });

@@ -9,6 +9,7 @@ import type { CastleContext } from "../context/context.ts";
 import { requireInfrastructure } from "../hypervisor/infrastructure.ts";
 import { openSecretStore } from "./secret-store.ts";
 import { assertFileNotNewer } from "../infrastructure/outdated-secrets.ts";
+import type { Secret } from "../../support/secret.ts";
 
 interface AccessOptions {
   /** Use the addresses of the cluster's network instead of those that work from this machine. */
@@ -20,6 +21,11 @@ interface AccessOptions {
   readonly isChecked?: boolean;
 }
 
+export interface AccessFile {
+  readonly path: string;
+  readonly content: Secret;
+}
+
 /**
  * The administrator's credentials from the secret store, with the servers' addresses as seen from this machine. Also
  * writes them to the cluster's home (mode 0600), so a lost home or a second machine only needs the store.
@@ -29,7 +35,7 @@ export async function prepareAccessFile(
   context: CastleContext,
   kind: "kubeconfig" | "talosconfig",
   { lan = false, store = openSecretStore(context), infrastructure, isChecked }: AccessOptions = {},
-) {
+): Promise<AccessFile> {
   const { castle, folder } = context;
   const stored = await requireSecret({ castle, store }, kind);
   const path = (await castleHome(folder, castle.name))[kind];

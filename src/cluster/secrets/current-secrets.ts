@@ -5,7 +5,7 @@ import type { Infrastructure } from "../infrastructure/infrastructure.ts";
 import { readGeneration } from "../infrastructure/generation.ts";
 import { assertFileNotNewer, assertGenerationCurrent } from "../infrastructure/outdated-secrets.ts";
 import { findRotated } from "../backup/files/restorable.ts";
-import { findUnknownVersions, type History } from "../../clients/secrets/history.ts";
+import { findUnknownVersions, type History, type FoundVersion } from "../../clients/secrets/history.ts";
 import { assertNoConflicts } from "../../clients/secrets/merge.ts";
 import type { SecretName, SecretStore } from "../../clients/secrets/store.ts";
 import { EMPTY, identifyVersion, listChanged, type Version } from "../../clients/secrets/version.ts";
@@ -98,7 +98,11 @@ export async function fetchSecrets(context: CastleContext, place?: string): Prom
 }
 
 /** The versions in the backup location that this one does not include. @throws CastleError secrets/identity */
-export async function findRemoteVersions(context: CastleContext, version: Version, place?: string) {
+export async function findRemoteVersions(
+  context: CastleContext,
+  version: Version,
+  place?: string,
+): Promise<readonly FoundVersion[]> {
   const history = await openBackupHistory(context, version, place);
   return history === undefined ? [] : readUnknownVersions(context, version, history);
 }

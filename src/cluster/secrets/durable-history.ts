@@ -18,7 +18,11 @@ export async function hasDurableCopy(context: CastleContext, version: Version): 
   return hasCopy(context, version, await listDurable(context, version));
 }
 
-export async function hasCopy(context: CastleContext, version: Version, histories: readonly History[]) {
+export async function hasCopy(
+  context: CastleContext,
+  version: Version,
+  histories: readonly History[],
+): Promise<boolean> {
   const name = nameVersion(version, nameOrigin(context.castle));
   for (const history of histories)
     if ((await history.read(name).catch(ignoreFailure))?.includes("-----END AGE") === true) return true;

@@ -7,7 +7,7 @@ import { withRenewedCredentials } from "../infrastructure/saved-credentials.ts";
 import { encryptedFileStore, type FileStore, findFileKey } from "../../clients/secrets/encrypted-file.ts";
 import { joinKeys, splitKeys } from "../../clients/secrets/former-keys.ts";
 import { ageIdentity } from "../../clients/secrets/identity.ts";
-import { type InfisicalSettings, infisicalStore } from "../../clients/secrets/infisical.ts";
+import { infisicalStore } from "../../clients/secrets/infisical.ts";
 import { offlineStore, type OfflineStoreOptions } from "../../clients/secrets/offline-store.ts";
 import { extendStore, type SecretName, type SecretStore } from "../../clients/secrets/store.ts";
 import { nameFormerValue } from "../../clients/secrets/values.ts";
@@ -20,6 +20,7 @@ import { deriveRecipient } from "../../clients/secrets/age.ts";
 import { listReaders, preferCurrentKey } from "../../clients/secrets/recipients.ts";
 import { isCi } from "../../support/ci.ts";
 import { captureVersion, createFileHistory, saveVersions } from "./secret-history.ts";
+import type { InfisicalCredentials } from "../../clients/secrets/infisical-client.ts";
 
 /** The names that Infisical's own command line uses. */
 export const CLIENT_ID = "INFISICAL_UNIVERSAL_AUTH_CLIENT_ID";
@@ -214,7 +215,7 @@ function warnOffline(report: Report, { message, hint }: CastleError, waiting: st
   });
 }
 
-function readInfisicalLogin({ env }: HostContext): ReturnType<InfisicalSettings["login"]> {
+function readInfisicalLogin({ env }: HostContext): InfisicalCredentials {
   const [clientId = "", clientSecret = ""] = [env[CLIENT_ID]?.trim(), env[CLIENT_SECRET]?.trim()];
   if (clientId !== "" && clientSecret !== "") return { clientId, clientSecret: new Secret(clientSecret) };
   throw new CastleError("secrets/credentials", {

@@ -8,7 +8,7 @@ import { type PartsPlan, planParts } from "../../parts/plan.ts";
 import { proxmoxParts } from "../../parts/proxmox-parts.ts";
 import { findReleases, listReleases } from "../../parts/releases.ts";
 import { PartsStore, type StoreImage } from "../../parts/store.ts";
-import { listVmImageParts, resolveVmImages } from "../../parts/vm-images.ts";
+import { listVmImageParts, resolveVmImages, type VmImages } from "../../parts/vm-images.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
 import { detectHostPlatform, machineArchitecture } from "../../support/architecture.ts";
@@ -201,10 +201,7 @@ export function provideManifests(context: CastleContext): Promise<void> {
 }
 
 /** The images of a lab's virtual machines. Missing ones are downloaded, or assembled from parts that are there. */
-export async function provideVmImages(
-  context: HostContext,
-  castle: Castle,
-): ReturnType<typeof resolveVmImages> {
+export async function provideVmImages(context: HostContext, castle: Castle): Promise<VmImages> {
   const store = openCastleParts(context, castle);
   await provideParts(context, store, store.defaultParts(["vms"]));
   return resolveVmImages(store, castle);

@@ -13,6 +13,7 @@ import type { NodeClients } from "../infrastructure/node-clients.ts";
 import { adviseBoot, explainForeign, type PhysicalInstaller } from "../infrastructure/physical/installer.ts";
 import type { Installation } from "../infrastructure/physical/survey.ts";
 import type { JoinQueue } from "./join-queue.ts";
+import type { Endpoint } from "../../clients/talos/client.ts";
 
 export type ConfigureOutcome = "new" | "already-ours";
 
@@ -123,11 +124,9 @@ export async function configureNode(
   });
 }
 
-type NodeEndpoint = Awaited<ReturnType<NodeClients["endpoint"]>>;
-
 /** @returns false if the node was not ready, or accepted it while its API restarted */
 async function applyFirstConfig(
-  endpoint: NodeEndpoint,
+  endpoint: Endpoint,
   node: CastleNode,
   config: Secret,
   signal: AbortSignal,

@@ -15,7 +15,12 @@ const OWNED_TAINTS = "castle.dev/taints";
 
 type Taint = Pick<Node["spec"]["taints"][number], "key" | "value" | "effect">;
 
-type NodeUpdate = NonNullable<ReturnType<typeof planUpdate>>;
+interface NodeUpdate {
+  readonly name: string;
+  /** Empty if only the annotations change. */
+  readonly changes: readonly { readonly name: string; readonly from: string; readonly to: string }[];
+  readonly patch: object;
+}
 
 /** Sets the labels and taints that a node may not set on itself: Kubernetes accepts them only from an administrator. */
 export async function applyLabelsAndTaints(
@@ -52,7 +57,7 @@ export async function planLabelsAndTaints(
   });
 }
 
-function planUpdate(node: CastleNode, { metadata, spec }: Node) {
+function planUpdate(node: CastleNode, { metadata, spec }: Node): NodeUpdate | undefined {
   const labels = compareEntries(
     new Map(Object.entries(metadata.labels)),
     new Map(Object.entries(node.labels).filter(([key]) => !canTalosSetLabel(node, key))),
@@ -67,7 +72,6 @@ function planUpdate(node: CastleNode, { metadata, spec }: Node) {
   const isChanged = (taint: Taint) => taints.changes.some(({ key }) => key === identifyTaint(taint));
   return {
     name: node.name,
-    /** Empty if only the annotations change. */
     changes: Object.entries({ label: labels, taint: taints }).flatMap(([kind, { changes }]) =>
       changes.map(({ key, from, to }) => ({
         name: `${kind} ${key}`,

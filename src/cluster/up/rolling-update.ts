@@ -23,7 +23,10 @@ export interface RollContext extends ChangeContext {
 }
 
 /** Numbers of nodes. */
-export type RollResult = Awaited<ReturnType<typeof rollChanges>>;
+export interface RollResult {
+  readonly changed: number;
+  readonly deferred: number;
+}
 
 /**
  * Updates configured nodes to the spec, one at a time. The cluster need not be healthy, because the change may be the
@@ -33,7 +36,7 @@ export type RollResult = Awaited<ReturnType<typeof rollChanges>>;
 export async function rollChanges(
   context: RollContext,
   nodes: readonly CastleNode[] = context.run.castle.nodes,
-) {
+): Promise<RollResult> {
   const { run, clients, configs } = context;
   const plan = (node: CastleNode) => planNodeChange(run, clients, node, { config: configs.get(node.name) });
   const found = await Promise.all(

@@ -12,7 +12,7 @@ import { listShares } from "../infrastructure/providers.ts";
 import { saveCredential } from "../infrastructure/saved-credentials.ts";
 import { resolveZones } from "../infrastructure/zones.ts";
 import { buildDnsRecords } from "../platform/dns-records.ts";
-import { bootstrapOnce, FoundControlPlanes } from "../node/bootstrap.ts";
+import { bootstrapOnce, FoundControlPlanes, type BootstrapOutcome } from "../node/bootstrap.ts";
 import { waitForVoters } from "../node/etcd-voters.ts";
 import { EtcdRevival } from "../node/failed-etcd.ts";
 import { type CastleIdentity, ensureIdentity } from "../node/identity.ts";
@@ -58,15 +58,13 @@ export async function createMachines(
   return (node) => plan.creates.some(({ address }) => address === machineAddress(node));
 }
 
-type Bootstrap = Awaited<ReturnType<typeof bootstrapOnce>>;
-
 /** If all control planes are new, etcd is bootstrapped as soon as the first one is configured. */
 export async function bootstrapEarly(
   run: UpRun,
   clients: NodeClients,
   found: FoundControlPlanes,
   configured: Promise<unknown>,
-): Promise<Bootstrap> {
+): Promise<BootstrapOutcome> {
   // A node that never responds fails `configured`, and with it this wait.
   const fresh = await Promise.race([found.areAllNew, configured.then(() => found.areAllNew)]);
   // A physical machine installs Talos and restarts first.
@@ -87,7 +85,7 @@ export interface TalosCluster {
 export async function joinCluster(
   run: UpRun,
   clients: NodeClients,
-  bootstrap: Bootstrap,
+  bootstrap: BootstrapOutcome,
   added: readonly CastleNode[],
 ): Promise<TalosCluster> {
   const isEmpty = bootstrap === "bootstrapped" && run.snapshot === undefined;

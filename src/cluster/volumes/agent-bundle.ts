@@ -2,6 +2,7 @@ import { readFile } from "node:fs/promises";
 import { sha256 } from "../../support/sha256.ts";
 import { NODE_IMAGE } from "../../manifests/platform/storage/images.ts";
 import { STORAGE_NAMESPACE } from "../../manifests/platform/storage/layout.ts";
+import type { KubernetesObject } from "../../clients/kubernetes/object.ts";
 
 /** For a container that needs nothing but the network. */
 export const UNPRIVILEGED = {
@@ -23,7 +24,20 @@ for (const [name, text] of Object.entries(files)) {
 }
 import("/tmp/agent/main.mjs");`;
 
-export type Agent = ReturnType<typeof buildAgent>;
+/** The parts of a pod that runs one of castle's bundles. */
+export interface Agent {
+  readonly configMap: KubernetesObject & { readonly binaryData: { readonly bundle: string } };
+  /** For the pod, so that new code restarts it. */
+  readonly annotations: Readonly<Record<string, string>>;
+  readonly container: {
+    readonly name: string;
+    readonly image: string;
+    readonly command: readonly string[];
+    readonly securityContext: object;
+    readonly volumeMounts: readonly object[];
+  };
+  readonly volumes: readonly object[];
+}
 
 /** What a pod needs to run src/features/backup/agent/NAME.main.ts, as scripts/bundle.js has bundled it. */
 export async function loadAgent(name: string): Promise<Agent> {
@@ -35,7 +49,7 @@ export function locateBundle(name: string): URL {
   return new URL(`${import.meta.url.endsWith(".ts") ? "../../../dist" : "."}/${name}`, import.meta.url);
 }
 
-export function buildAgent(name: string, bundle: Buffer) {
+export function buildAgent(name: string, bundle: Buffer): Agent {
   const metadata = { name: `agent-${name}`, namespace: STORAGE_NAMESPACE };
   return {
     configMap: {
@@ -44,7 +58,6 @@ export function buildAgent(name: string, bundle: Buffer) {
       metadata,
       binaryData: { bundle: bundle.toString("base64") },
     },
-    /** For the pod, so that new code restarts it. */
     annotations: { "castle.dev/agent": sha256(bundle) },
     container: {
       name,

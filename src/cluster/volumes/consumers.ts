@@ -16,22 +16,30 @@ import { changeIfExists } from "../../clients/kubernetes/read-resource.ts";
 import { type Claim, TEMPORARY_LABEL } from "../../manifests/platform/storage/layout.ts";
 
 /** A pod that uses a claim, or will when it starts. */
-export type Consumer = Awaited<ReturnType<typeof listConsumers>>[number];
+export interface Consumer {
+  readonly claim: Claim;
+  readonly pod: string;
+  /** A controller creates it again after it is deleted. */
+  readonly isManaged: boolean;
+  readonly isTerminating: boolean;
+  readonly graceSeconds: number;
+  readonly nodeSelector: Record<string, string>;
+  /** An empty key tolerates every taint. */
+  readonly toleratedKeys: readonly string[];
+}
 
 /** The consumers of all claims. */
-export async function listConsumers(api: KubernetesApi, signal: AbortSignal) {
+export async function listConsumers(api: KubernetesApi, signal: AbortSignal): Promise<readonly Consumer[]> {
   return (await list(api, Pods, { fieldSelector: UNFINISHED, signal })).flatMap((pod) => {
     const { metadata, spec } = pod;
     if (TEMPORARY_LABEL in metadata.labels) return [];
     return listClaims(pod).map(({ name, isEphemeral }) => ({
       claim: { namespace: metadata.namespace, name },
       pod: metadata.name,
-      /** A controller creates it again after it is deleted. */
       isManaged: !isEphemeral && metadata.ownerReferences.some(({ controller }) => controller),
       isTerminating: isTerminating(pod),
       graceSeconds: spec.terminationGracePeriodSeconds,
       nodeSelector: spec.nodeSelector,
-      /** An empty key tolerates every taint. */
       toleratedKeys: spec.tolerations.map(({ key }) => key),
     }));
   });

@@ -35,7 +35,14 @@ export const volumeShape = z.object({
 export type VolumeObject = z.infer<typeof volumeShape>;
 
 /** A PersistentVolume that is not on castle's data disks. */
-export type ForeignVolume = Awaited<ReturnType<typeof listAllVolumes>>[number];
+export interface ForeignVolume {
+  readonly name: string;
+  /** NAMESPACE/NAME, or "unclaimed". */
+  readonly claim: string;
+  /** Empty if it has none. */
+  readonly storageClass: string;
+  readonly object: VolumeObject;
+}
 
 /** @throws CastleError kubernetes/… */
 export async function listForeignVolumes(api: Api, signal: AbortSignal): Promise<readonly ForeignVolume[]> {
@@ -47,12 +54,10 @@ export function isOnDataDisk({ object: { spec } }: ForeignVolume): boolean {
 }
 
 /** The same with those on the data disks. */
-export async function listAllVolumes(api: Api, signal: AbortSignal) {
+export async function listAllVolumes(api: Api, signal: AbortSignal): Promise<readonly ForeignVolume[]> {
   return (await list(api, { ...PersistentVolumes, shape: volumeShape }, { signal })).map((object) => ({
     name: object.metadata.name,
-    /** NAMESPACE/NAME, or "unclaimed". */
     claim: formatClaimRef(object) ?? "unclaimed",
-    /** Empty if it has none. */
     storageClass: object.spec.storageClassName ?? "",
     object,
   }));

@@ -114,7 +114,13 @@ function buildArguments({ script, args = [], via }: MoverCommand): readonly stri
   ];
 }
 
-export async function listMovers(api: KubernetesApi, signal: AbortSignal) {
+export interface Mover {
+  readonly node: string;
+  readonly pod: string;
+  readonly ready: boolean;
+}
+
+export async function listMovers(api: KubernetesApi, signal: AbortSignal): Promise<readonly Mover[]> {
   const pods = await list(api, Pods, { namespace: STORAGE_NAMESPACE, labelSelector: MOVER_SELECTOR, signal });
   return pods.flatMap((pod) => {
     const node = pod.spec.nodeName;

@@ -10,11 +10,18 @@ import { localKubeconfig } from "../../cluster/infrastructure/client-config.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Secret } from "../../support/secret.ts";
 
+export interface LoginResult {
+  readonly store: string;
+  readonly kubeconfig: string;
+  readonly talosconfig: string;
+  readonly answers: boolean;
+}
+
 /**
  * Writes the kubeconfig and the talosconfig from the store, unless the cluster refuses them.
  * @throws CastleError talos/secrets-outdated, lifecycle/not-raised, secrets/…
  */
-export async function login(context: CastleContext) {
+export async function login(context: CastleContext): Promise<LoginResult> {
   await checkSecrets(context);
   const store = openSecretStore(context);
   const { content } = await prepareAccessFile(context, "kubeconfig", { store, lan: true });

@@ -2,6 +2,8 @@ import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { type AccessRequest, issueAccess, planAccess } from "./issue-access.ts";
 import { runChange } from "../../cluster/change/run-change.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
+import type { HintedMessage } from "../../support/errors/castle-error.ts";
+import type { Secret } from "../../support/secret.ts";
 
 /** Talos does not mark its manifest resources as sensitive, so all roles that read resources can read them. */
 const MANIFESTS_WARNING = {
@@ -10,11 +12,21 @@ const MANIFESTS_WARNING = {
   hint: "for someone who must not read Secrets, use castle kubeconfig --role reader",
 };
 
+export interface AccessResult {
+  readonly issued: { readonly path: string; readonly content: Secret; readonly expires: Date } | undefined;
+  readonly expires: string;
+  readonly warnings: readonly HintedMessage[];
+}
+
 /**
  * `castle kubeconfig --role` and `castle talosconfig --role`. A dry run has no `issued`.
  * Without a role, these commands only call `prepareAccessFile`.
  */
-export async function runAccess(context: CastleContext, request: AccessRequest, dryRun: boolean) {
+export async function runAccess(
+  context: CastleContext,
+  request: AccessRequest,
+  dryRun: boolean,
+): Promise<AccessResult> {
   const { file: credential, role } = request;
   const plan = async () => ({
     ...(await planAccess({ ...context, store: openSecretStore(context) }, request)),

@@ -81,8 +81,13 @@ export function draftNodes(
   };
 }
 
+export interface DraftedShapes {
+  readonly shared: Readonly<Record<string, unknown>> | undefined;
+  readonly own: ReadonlyMap<string, Readonly<Record<string, unknown>> | undefined>;
+}
+
 /** The keys `vm` of the section `adopted`: what all machines have, and the rest by node name. */
-export function draftShapes(machines: MachineSurvey["machines"] = new Map()) {
+export function draftShapes(machines: MachineSurvey["machines"] = new Map()): DraftedShapes {
   const all = [...machines.values()];
   const shapes = [...machines].map(([name, machine]) => {
     const { card, vm } = machine;

@@ -28,6 +28,8 @@ import { findClaimState } from "../../cluster/backup/volumes/claim-states.ts";
 import { surveyClaims } from "../../cluster/backup/volumes/selection.ts";
 import { ALL_CLAIMS } from "../../spec/defaults.ts";
 import { findTupprUpgrades } from "../upgrade/tuppr.ts";
+import type { ClaimState } from "../../cluster/volumes/documents.ts";
+import type { Finding } from "../../manifests/read/finding.ts";
 
 const PARALLEL_NODES = 6;
 
@@ -60,11 +62,17 @@ export interface ClusterEntry {
 
 const systemDisks = defineKind("runtime", "SystemDisks.block.talos.dev", { devPath: z.string() });
 
+export interface LiveNodes {
+  readonly nodes: readonly LiveNode[];
+  readonly upgraders: readonly Finding[];
+  readonly claims: readonly ClaimState[];
+}
+
 /**
  * Reads every Node that Kubernetes lists, what else upgrades them, and the claims. Changes nothing. Control planes come first.
  * @throws CastleError lifecycle/not-adoptable
  */
-export async function readLiveNodes(entry: ClusterEntry) {
+export async function readLiveNodes(entry: ClusterEntry): Promise<LiveNodes> {
   const { client, api } = await connect(entry);
   try {
     const listed = await list(api, Nodes, { signal: entry.signal });

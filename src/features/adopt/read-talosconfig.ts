@@ -7,7 +7,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { getAt, getMapping } from "../../spec/config-tree.ts";
 import { decodeText } from "../../support/decode-text.ts";
 import { Secret } from "../../support/secret.ts";
-import { readCredentials, readTargets } from "../../clients/talos/talosconfig.ts";
+import { readCredentials, readTargets, type Credentials } from "../../clients/talos/talosconfig.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
 
 const MAX_TALOSCONFIG_BYTES = 1024 ** 2;
@@ -20,8 +20,16 @@ export interface TalosconfigOptions {
   readonly node?: string;
 }
 
+export interface GivenTalosconfig {
+  readonly credentials: Credentials;
+  readonly endpoints: readonly string[];
+}
+
 /** Reads the user's own talosconfig. @throws CastleError command/usage */
-export async function readTalosconfig({ cwd, env }: HostContext, options: TalosconfigOptions) {
+export async function readTalosconfig(
+  { cwd, env }: HostContext,
+  options: TalosconfigOptions,
+): Promise<GivenTalosconfig> {
   const file =
     options.talosconfig ?? env["TALOSCONFIG"] ?? join(env["HOME"] ?? homedir(), ".talos", "config");
   const refuse = (

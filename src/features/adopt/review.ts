@@ -24,7 +24,14 @@ import { listImageNotes } from "./draft-image.ts";
 import { type LiveCluster, readSetting } from "./draft-spec.ts";
 import type { LiveNode } from "./read-nodes.ts";
 
-export type AdoptionReview = Awaited<ReturnType<typeof reviewAdoption>>;
+export interface AdoptionReview {
+  /** What prevents the adoption. */
+  readonly obstacles: readonly string[];
+  /** What castle.yaml does not describe, or describes only for the present machines. */
+  readonly notes: readonly string[];
+  /** castle's defaults that the nodes do not get. */
+  readonly suggestions: readonly string[];
+}
 
 /** Pairs of node name and text. */
 type Findings = readonly (readonly [string, string])[];
@@ -33,7 +40,11 @@ type Findings = readonly (readonly [string, string])[];
 const NOT_SUGGESTED =
   /^:(machine\.(install|network|certSANs|registries|time)|cluster\.(discovery|network|proxy|allowScheduling|apiServer\.certSANs))|evictionHard|imageGC|failCgroup|load-balancers/;
 
-export async function reviewAdoption(tool: Talosctl, cluster: LiveCluster, draft: AdoptionDraft) {
+export async function reviewAdoption(
+  tool: Talosctl,
+  cluster: LiveCluster,
+  draft: AdoptionDraft,
+): Promise<AdoptionReview> {
   const { castle } = draft;
   const ofMachines = cluster.survey?.review(castle);
   const pairs = castle.nodes.map(
@@ -46,9 +57,7 @@ export async function reviewAdoption(tool: Talosctl, cluster: LiveCluster, draft
   const problems = await findConfigProblems(tool, replaced, PROXMOX_ENVIRONMENT);
   const hasWarden = castle.network.vip === undefined || controlPlanes(castle).length < 2;
   return {
-    /** What prevents the adoption. */
     obstacles: [...draft.obstacles, ...(ofMachines?.obstacles ?? [])],
-    /** What castle.yaml does not describe, or describes only for the present machines. */
     notes: [
       ...groupByText(
         pairs.flatMap(([node, live]) =>
@@ -68,7 +77,6 @@ export async function reviewAdoption(tool: Talosctl, cluster: LiveCluster, draft
       ),
       ...warnings(castle).map(({ message, hint }) => (hint === undefined ? message : `${message} (${hint})`)),
     ],
-    /** castle's defaults that the nodes do not get. */
     suggestions: [
       ...groupByText([
         ...(ofMachines?.suggestions ?? []),

@@ -20,8 +20,15 @@ export interface LeaveRequest extends ChangeFlags {
 /** Marks the folder, so that a second run may write to it. */
 const MARK = ".castle-handover";
 
+export interface LeaveResult {
+  readonly folder: string;
+  readonly files: readonly string[];
+  readonly machines: readonly string[];
+  readonly notes: readonly string[];
+}
+
 /** `castle leave`. @throws CastleError command/usage, lifecycle/not-raised, infra/host-offline */
-export async function runLeave(context: CastleContext, { to, ...flags }: LeaveRequest) {
+export async function runLeave(context: CastleContext, { to, ...flags }: LeaveRequest): Promise<LeaveResult> {
   const { castle } = context;
   const folder = resolve(context.cwd, to);
   const present = await readdir(folder).catch(() => []);

@@ -4,7 +4,7 @@ import type { HostContext } from "../../cluster/context/context.ts";
 import { loadCastle } from "../../cluster/config/spec-file.ts";
 import { RESERVED_FOLDERS } from "../../manifests/platform/app-names.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { addApp } from "./add-app.ts";
+import { addApp, type AddedApp } from "./add-app.ts";
 import { changeApp, readImagePort } from "./change-app.ts";
 import { parseChartReference } from "./chart-reference.ts";
 import { type Image, parseImage } from "./image.ts";
@@ -13,6 +13,8 @@ import { assertValidName } from "./ownership.ts";
 import { removeApp } from "./remove-app.ts";
 import { maskSecrets, readValues } from "./values.ts";
 import { parseVolumes } from "./volumes.ts";
+import type { Castle } from "../../spec/castle.ts";
+import type { Removal } from "./plan-removal.ts";
 
 export interface AppOptions {
   readonly file: string;
@@ -33,11 +35,21 @@ export interface AddOptions extends AppOptions {
   readonly allowPlainSecrets: boolean;
 }
 
+export interface AddedApplication {
+  readonly castle: Castle;
+  readonly folder: string;
+  readonly added: AddedApp;
+}
+
 /**
  * Checks the options, and adds an application from an image or a chart. Secret values in `files` are masked.
  * @throws CastleError command/usage, app/…
  */
-export async function addApplication(host: HostContext, name: string, options: AddOptions) {
+export async function addApplication(
+  host: HostContext,
+  name: string,
+  options: AddOptions,
+): Promise<AddedApplication> {
   assertValidName(name);
   const source = await readSource(host, options);
   const volumes = parseVolumes(options.volume ?? []);
@@ -55,8 +67,18 @@ export async function addApplication(host: HostContext, name: string, options: A
   });
 }
 
+export interface RemovedApplication {
+  readonly castle: Castle;
+  readonly folder: string;
+  readonly removed: Pick<Removal, "namespaces" | "volumes"> & { readonly commit?: string | undefined };
+}
+
 /** @throws CastleError app/… */
-export async function removeApplication(host: HostContext, name: string, options: AppOptions) {
+export async function removeApplication(
+  host: HostContext,
+  name: string,
+  options: AppOptions,
+): Promise<RemovedApplication> {
   // A folder that was pushed by hand may have a name that `castle app add` refuses.
   if (!/^[\p{L}\w][-\p{L}\w. ]{0,254}$/u.test(name) || RESERVED_FOLDERS.includes(name)) assertValidName(name);
   const context = await loadCastle(host, options.file);

@@ -4,16 +4,19 @@ import { withKubernetesApi } from "../../cluster/secrets/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { requireInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
 import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
+import type { App } from "../../cluster/platform/apps/app.ts";
 
 /** @throws CastleError lifecycle/not-raised, kubernetes/… */
-export async function readApps(context: CastleContext) {
+export async function readApps(context: CastleContext): Promise<readonly App[]> {
   const { castle, signal } = context;
   if (castle.gitops === undefined) return [];
   return withKubernetesApi(context, openSecretStore(context), (api) => listApps(api, castle, signal));
 }
 
 /** The user's applications, each with the URLs that a browser on this machine opens. */
-export async function readLinkedApps(context: CastleContext) {
+export async function readLinkedApps(
+  context: CastleContext,
+): Promise<readonly (App & { readonly links: Readonly<Record<string, string>> })[]> {
   const apps = (await readApps(context)).filter(({ platform }) => !platform);
   if (apps.length === 0) return [];
   const urls = await openLocalUrls(context.castle, await requireInfrastructure(context), apps);

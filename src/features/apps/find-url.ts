@@ -7,12 +7,19 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import { readLinkedApps } from "./apps.ts";
 
+export interface FoundUrl {
+  /** The name of the site or the application. */
+  readonly site: string;
+  readonly host: string;
+  readonly url: string;
+}
+
 /**
  * Finds the URL of a site or an application for a browser on this machine. The name is optional if there is only one.
  * @returns "grafana" for castle's own Grafana, which has no URL. A site or an application of that name comes first
  * @throws CastleError command/usage for an unknown name, lab/not-running
  */
-export function findUrl(context: CastleContext, name: string | undefined) {
+export function findUrl(context: CastleContext, name: string | undefined): Promise<FoundUrl | "grafana"> {
   const { sites = [] } = context.castle;
   const site = name === undefined && sites.length === 1 ? sites[0] : sites.find((one) => one.name === name);
   return site === undefined ? locateApp(context, name) : locateSite(context, site);

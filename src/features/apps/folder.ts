@@ -62,9 +62,12 @@ interface Folder {
   readonly folder: string;
 }
 
-export type FolderState = Awaited<ReturnType<typeof readFolder>>;
+export interface FolderState {
+  readonly tip: Tip;
+  readonly files: Readonly<Record<string, string>>;
+}
 
-export async function readFolder({ repository, folder }: Folder, at?: Tip) {
+export async function readFolder({ repository, folder }: Folder, at?: Tip): Promise<FolderState> {
   const tip = at ?? (await repository.fetchTip());
   const entries = await repository.entries(tip, folder);
   const contents = await repository.contents(entries.map(({ id }) => id));

@@ -18,12 +18,17 @@ import type { AppRun } from "./app-run.ts";
 /** On a namespace that `castle app remove` has yet to delete, with the application's name. */
 export const REMOVAL_ANNOTATION = "castle.dev/remove-with";
 
+export interface OwnedObjects {
+  readonly deployers: readonly Deployer[];
+  readonly isOwn: (options: { readonly metadata: Metadata }) => boolean;
+}
+
 /** A folder's Kustomization with the Flux objects below it, and a test for what they deploy. */
 export function findOwned(
   { kustomizations, releases }: ClusterObjects,
   name: string,
   includes: (child: Deployer) => boolean = () => true,
-) {
+): OwnedObjects {
   const deployers = new Set<Deployer>(
     kustomizations.filter(({ metadata }) => metadata.annotations[APP_ANNOTATION] === name),
   );

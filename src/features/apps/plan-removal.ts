@@ -14,13 +14,24 @@ import { findOwned, REMOVAL_ANNOTATION } from "./ownership.ts";
 export const PRUNE = "kustomize.toolkit.fluxcd.io/prune";
 
 /** The objects that are deleted with an application's folder. */
-export type Removal = Awaited<ReturnType<typeof planRemoval>>;
+export interface Removal {
+  /** The folder's Kustomization first. */
+  readonly deployers: readonly Deployer[];
+  readonly namespaces: readonly string[];
+  /** The claims. `kept`: the data stays, because the volume's reclaim policy is Retain. */
+  readonly volumes: readonly {
+    readonly namespace: string;
+    readonly name: string;
+    readonly size: string;
+    readonly kept: boolean;
+  }[];
+}
 
 /** @throws CastleError app/taken if another application would be deleted too, app/not-enabled */
 export async function planRemoval(
   { api, name, signal }: Pick<AppRun, "name" | "signal"> & { readonly api: Api },
   objects: ClusterObjects,
-) {
+): Promise<Removal> {
   const { deployers, isOwn } = findOwned(objects, name);
   for (const one of deployers) assertNotSuspended(one);
   const [allNamespaces, claims, volumes] = await Promise.all([
@@ -56,10 +67,8 @@ export async function planRemoval(
   }
   const retained = volumes.filter(({ spec }) => spec.persistentVolumeReclaimPolicy === "Retain");
   return {
-    /** The folder's Kustomization first. */
     deployers,
     namespaces,
-    /** The claims. `kept`: the data stays, because the volume's reclaim policy is Retain. */
     volumes: claims
       .filter((claim) => namespaces.includes(claim.metadata.namespace) || goes(claim))
       .map(({ metadata: { namespace, name }, spec }) => ({

@@ -6,7 +6,13 @@ import { StorageClasses } from "../../clients/kubernetes/model/storage.ts";
 import { sha256 } from "../../support/sha256.ts";
 import type { AppRun } from "./app-run.ts";
 
-export type AppVolume = ReturnType<typeof parseVolume>;
+export interface AppVolume {
+  /** The claim's name. It depends on the path alone, so the same path finds its data again whatever the other flags are. */
+  readonly name: string;
+  readonly path: string;
+  /** A Kubernetes quantity. */
+  readonly size: string;
+}
 
 const MAX_NAME_LENGTH = 63;
 
@@ -21,7 +27,7 @@ export function parseVolumes(texts: readonly string[]): readonly AppVolume[] {
   return volumes;
 }
 
-function parseVolume(text: string) {
+function parseVolume(text: string): AppVolume {
   const [, given = "/", amount, unit] =
     /^(\/[^:\p{Cc}]*):(\d{1,6}(?:\.\d{1,3})?) ?([MGT]i?)B?$/u.exec(text) ?? [];
   const path = posix.resolve(given);
@@ -33,10 +39,8 @@ function parseVolume(text: string) {
   const words = (path.toLowerCase().match(/[a-z\d]+/g) ?? []).join("-");
   const isUsable = words !== "" && words.length <= MAX_NAME_LENGTH && /^[ -~]+$/.test(path);
   return {
-    /** The claim's name. It depends on the path alone, so the same path finds its data again whatever the other flags are. */
     name: isUsable ? words : `data-${sha256(path).slice(0, 8)}`,
     path,
-    /** A Kubernetes quantity. */
     size: `${Number(amount)}${unit}`,
   };
 }

@@ -2,16 +2,23 @@ import { diagnoseNamespace } from "../../cluster/examination/diagnose-namespace.
 import { POD_SECURITY_FIX } from "../../cluster/examination/rules/pod-security.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { listUnreadyPods } from "../../clients/kubernetes/unready-pods.ts";
-import { readClusterObjects } from "../../cluster/platform/apps/cluster-objects.ts";
+import { readClusterObjects, type ClusterObjects } from "../../cluster/platform/apps/cluster-objects.ts";
 import { describeApps } from "../../cluster/platform/apps/list-apps.ts";
 import { type AppRun, waitInStep } from "./app-run.ts";
+import type { RuleFinding } from "../../manifests/read/finding.ts";
 
 const DIAGNOSIS_INTERVAL_MS = 3_000;
 /** The failed pods of an earlier version stay until the new ones are ready. */
 const EARLIER_FAILURE_MS = 30_000;
 
-export function diagnoseApp({ api, castle, name, signal }: AppRun) {
+export function diagnoseApp({ api, castle, name, signal }: AppRun): Promise<readonly RuleFinding[]> {
   return diagnoseNamespace(api, { namespace: name, castle, signal });
+}
+
+export interface ReadyWorkloads {
+  readonly detail: string;
+  readonly version: string | undefined;
+  readonly objects: ClusterObjects;
 }
 
 /**
@@ -19,7 +26,10 @@ export function diagnoseApp({ api, castle, name, signal }: AppRun) {
  * @param earlier the failures before the change
  * @throws CastleError app/failed as soon as the cause is known, app/timed-out
  */
-export function waitUntilReady(run: AppRun, earlier: readonly { readonly message: string }[]) {
+export function waitUntilReady(
+  run: AppRun,
+  earlier: readonly { readonly message: string }[],
+): Promise<ReadyWorkloads> {
   const { api, castle, name, folder, signal } = run;
   let startedAt = performance.now();
   let diagnosedAt = startedAt;

@@ -1,8 +1,15 @@
-import { type BackupLocation, findBackup, findBackupFile } from "../../cluster/backup/find-backups.ts";
+import {
+  type BackupLocation,
+  findBackup,
+  findBackupFile,
+  type FoundBackup,
+} from "../../cluster/backup/find-backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { previewClaims } from "./preview-claims.ts";
 import { type BackupOptions, planBackup, takeBackup } from "../../cluster/backup/take/take-backup.ts";
 import { type PlanDrill, type Verification, verifyBackup } from "./verify/verify-backup.ts";
+import type { CreatedBackup } from "../../cluster/backup/take/create-backup.ts";
+import type { BackupClaim } from "../../cluster/backup/files/claims.ts";
 
 export interface VerifyOptions {
   readonly noLab: boolean;
@@ -13,10 +20,21 @@ export interface VerifyOptions {
   readonly planDrill?: PlanDrill | undefined;
 }
 
+export interface BackupPreview extends BackupLocation {
+  readonly claims: readonly BackupClaim[] | undefined;
+  readonly removed: readonly string[];
+}
+
 /** What `backUp` would write and delete. */
-export async function previewBackup(context: CastleContext, options: BackupOptions) {
+export async function previewBackup(context: CastleContext, options: BackupOptions): Promise<BackupPreview> {
   const plan = await planBackup(context, options);
   return { ...plan, claims: await previewClaims(context) };
+}
+
+export interface BackupResult {
+  readonly backup: BackupLocation & CreatedBackup;
+  readonly isComplete: boolean;
+  readonly verification: Verification | undefined;
 }
 
 /**
@@ -26,13 +44,18 @@ export async function previewBackup(context: CastleContext, options: BackupOptio
 export async function backUp(
   context: CastleContext,
   options: BackupOptions & VerifyOptions & { readonly verifies: boolean },
-) {
+): Promise<BackupResult> {
   const backup = await takeBackup(context, options);
   const { storage, name, fileKey, volumes } = backup;
   const isComplete = volumes === undefined || volumes.missing.length === 0;
   const verification =
     options.verifies && isComplete ? await verify(context, options, { storage, name, fileKey }) : undefined;
   return { backup, isComplete, verification };
+}
+
+export interface StoredVerification {
+  readonly location: FoundBackup;
+  readonly verification: Verification | undefined;
 }
 
 /**
@@ -43,7 +66,7 @@ export async function verifyStoredBackup(
   context: CastleContext,
   backup: string,
   options: VerifyOptions & { readonly from: string | undefined },
-) {
+): Promise<StoredVerification> {
   const location =
     (await findBackupFile(context, backup)) ??
     (await findBackup(context, backup, options.from, { prefersWhole: true }));

@@ -1,21 +1,39 @@
 import { resolve } from "node:path";
-import { listClaims } from "../../cluster/backup/files/claims.ts";
-import { listCopies, listLosses, type StoredCopy } from "../../cluster/backup/files/copies.ts";
+import { listClaims, type BackupClaim } from "../../cluster/backup/files/claims.ts";
+import { listCopies, listLosses, type StoredCopy, type DataLoss } from "../../cluster/backup/files/copies.ts";
 import { parseBackupName } from "../../cluster/backup/files/file-name.ts";
 import { isSameOrigin } from "../../cluster/backup/files/origin.ts";
 import { planRetention } from "../../cluster/backup/files/retention.ts";
-import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
+import { readBackups, type StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
 import { openBackupStorage, openStorageAt } from "../../cluster/backup/open-storage.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
 import { loadCastle } from "../../cluster/config/spec-file.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { exists } from "../../support/exists.ts";
+import type { BackupStorage } from "../../clients/storage/storage.ts";
+import type { BackupVolumes } from "../../cluster/backup/files/contents.ts";
+
+export interface BackupList {
+  readonly castle: string;
+  readonly place: string;
+  readonly backups: readonly (StoredBackup & { readonly missingCopies: readonly StoredCopy[] })[];
+  readonly newest: {
+    readonly claims: readonly BackupClaim[];
+    readonly missing: BackupVolumes["missing"];
+  };
+  readonly kept: readonly StoredCopy[];
+  readonly losses: readonly DataLoss[];
+}
 
 /**
  * Reads the backups of a location, newest first. It needs no key and no cluster.
  * @throws CastleError backup/place, backup/not-found
  */
-export async function listBackups(context: HostContext, file: string, from: string | undefined) {
+export async function listBackups(
+  context: HostContext,
+  file: string,
+  from: string | undefined,
+): Promise<BackupList> {
   const { castle, storage } = await openListing(context, file, from);
   const stored = await readBackups(storage, castle);
   const copies = await listCopies(storage, castle, stored);
@@ -55,8 +73,17 @@ export async function listBackups(context: HostContext, file: string, from: stri
   };
 }
 
+export interface ListedLocation {
+  readonly castle: string;
+  readonly storage: BackupStorage;
+}
+
 /** With --from, castle.yaml may be missing: the cluster's name is then taken from the file names. */
-export async function openListing(context: HostContext, file: string, from: string | undefined) {
+export async function openListing(
+  context: HostContext,
+  file: string,
+  from: string | undefined,
+): Promise<ListedLocation> {
   if (from === undefined || (await exists(resolve(context.cwd, file)))) {
     const castleContext = await loadCastle(context, file);
     return { castle: castleContext.castle.name, storage: openBackupStorage(castleContext, from) };

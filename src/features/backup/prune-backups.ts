@@ -32,12 +32,24 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { freeRepository } from "./free-repository.ts";
 import { type BackupOptions, openTarget } from "../../cluster/backup/take/take-backup.ts";
+import type { Retention, RetentionPlan } from "../../cluster/backup/files/retention.ts";
+import type { BackupStorage } from "../../clients/storage/storage.ts";
 
 export interface PruneOptions extends BackupOptions {
   /** NAMESPACE/CLAIM, or CLAIM if that is unique. */
   readonly release?: string;
   readonly yes: boolean;
   readonly dryRun: boolean;
+}
+
+export interface PruneResult {
+  readonly losses: readonly string[];
+  readonly snapshots: number | undefined;
+  readonly storage: BackupStorage;
+  readonly retention: Retention;
+  readonly plan: RetentionPlan;
+  readonly released: readonly StoredCopy[];
+  readonly deleted: readonly string[];
 }
 
 /**
@@ -49,7 +61,7 @@ export async function pruneBackups(
   context: CastleContext,
   options: PruneOptions,
   confirm: (what: string) => Promise<void>,
-) {
+): Promise<PruneResult> {
   const { apply, ...planned } = await planPrune(context, options);
   const { plan, released, deleted } = planned;
   const losses = [

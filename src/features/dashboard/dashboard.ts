@@ -8,7 +8,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { openDashboardSources } from "./dashboard-sources.ts";
 import { History } from "./history.ts";
-import { type DashboardFile, serveDashboard } from "./server.ts";
+import { type DashboardFile, serveDashboard, type DashboardServer } from "./server.ts";
 import { DashboardWatcher } from "./watcher.ts";
 
 /**
@@ -37,7 +37,7 @@ export async function openWatchers(
 export async function startDashboard(
   options: Omit<Parameters<typeof serveDashboard>[0], "files">,
   signal: AbortSignal,
-) {
+): Promise<DashboardServer> {
   const { port } = options;
   const server = await serveDashboard({ ...options, files: await readPage() }).catch(
     (cause: NodeJS.ErrnoException) => {

@@ -19,7 +19,10 @@ interface ServerOptions {
   readonly onAddress: (address: string) => void;
 }
 
-export type DashboardServer = Awaited<ReturnType<typeof serveDashboard>>;
+export interface DashboardServer {
+  readonly port: number;
+  readonly close: () => Promise<void>;
+}
 
 const HOST = "127.0.0.1";
 const POLICY = [
@@ -38,7 +41,12 @@ const POLICY = [
  * can neither reach this server through their own host name nor send its cookie.
  * @throws Error with the code EADDRINUSE
  */
-export async function serveDashboard({ port, watchers, files, onAddress }: ServerOptions) {
+export async function serveDashboard({
+  port,
+  watchers,
+  files,
+  onAddress,
+}: ServerOptions): Promise<DashboardServer> {
   const session = randomBytes(32).toString("base64url");
   let token = "";
   const streams = new Set<ServerResponse>();

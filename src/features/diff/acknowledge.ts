@@ -1,5 +1,5 @@
 import { quoteMessage } from "../../support/quote.ts";
-import type { DataChange, DiffReport } from "./documents.ts";
+import type { DataChange, DiffReport, Problem, Unrendered } from "./documents.ts";
 
 export const TRAILER = "Castle-Accept";
 
@@ -16,6 +16,15 @@ export function readTrailers(messages: string): readonly string[] {
   return [...lines].map(([, value = ""]) => value.trim());
 }
 
+export interface AcknowledgedReport<Data extends DataChange>
+  extends Omit<DiffReport, "data" | "problems" | "unrendered"> {
+  readonly data: readonly (Data & Acceptance)[];
+  readonly problems: readonly (Problem & Acceptance)[];
+  readonly unrendered: readonly (Unrendered & Acceptance)[];
+  /** The values that match no entry. */
+  readonly unmatched: readonly string[];
+}
+
 /**
  * Marks the entries that the owner intends. The suggested value names the result, so that accepting a refused edit of
  * a claim does not accept its deletion by a later commit.
@@ -24,7 +33,7 @@ export function readTrailers(messages: string): readonly string[] {
 export function acknowledge<Data extends DataChange>(
   report: Omit<DiffReport, "data"> & { readonly data: readonly Data[] },
   values: readonly string[],
-) {
+): AcknowledgedReport<Data> {
   const given = new Map(values.map((value) => [normalize(value), value]));
   const unmatched = new Map(given);
   const judge = (

@@ -10,7 +10,7 @@ import { runStep } from "../../support/journal/step.ts";
 import { getAt } from "../../spec/config-tree.ts";
 import { addLiveData, type ClusterAccess } from "./live-claims.ts";
 import { findNodeRestarts } from "./node-restarts.ts";
-import { mergeReports } from "./documents.ts";
+import { mergeReports, type RepositoryDiff } from "./documents.ts";
 
 export interface DiffOptions extends ClusterAccess {
   readonly accept?: readonly string[];
@@ -23,7 +23,11 @@ export interface DiffOptions extends ClusterAccess {
 }
 
 /** Predicts what the working tree changes in a cluster. @throws CastleError diff/…, and a rehearsal's errors */
-export async function diffRepository(context: HostContext, base: string | undefined, options: DiffOptions) {
+export async function diffRepository(
+  context: HostContext,
+  base: string | undefined,
+  options: DiffOptions,
+): Promise<RepositoryDiff> {
   const rehearsed = options.rehearse ? await loadRehearsed(context, options.file) : undefined;
   return withTrees(context, base, async (trees) => {
     const { reports, ...found } =

@@ -134,6 +134,7 @@ export const diffDocuments = {
     .describe("castle diff"),
 };
 
+export type RepositoryDiff = Infer<typeof diffDocuments.RepositoryDiff>;
 export type DiffReport = Infer<typeof report>;
 export type DataChange = Infer<typeof dataChange>;
 export type Problem = Infer<typeof problem>;

@@ -21,13 +21,17 @@ interface LiveClaim extends ClaimState {
   readonly reclaimPolicy?: string | undefined;
 }
 
+export interface LiveDataChange extends DataChange {
+  readonly volumes: readonly LiveClaim[];
+}
+
 /** The report's data with its volumes, and the deleted namespaces whose claims only the cluster knows. */
 export async function addLiveData(
   context: HostContext,
   trees: Pick<Trees, "findTrusted">,
   access: ClusterAccess,
   { data, unrendered }: DiffReport,
-) {
+): Promise<readonly LiveDataChange[]> {
   const suspects = unrendered.flatMap(({ object, place, cluster, isAffected }): DataChange | [] => {
     const namespace = /^Namespace (.+)/.exec(object)?.[1];
     if (

@@ -13,11 +13,20 @@ import {
 
 const MAX_RENDERED_COMMITS = 20;
 
+export interface RunningClusters {
+  readonly clusters: readonly RenderedCluster[];
+  readonly earlier: readonly { readonly object: string; readonly commit: string }[];
+}
+
 /**
  * An owner that does not build in the base still runs the last commit that does. If the change repairs or removes such
  * an owner, that commit's objects replace those of the base.
  */
-export async function findRunning(rendered: readonly RenderedCluster[], trees: TreePair, tools: RenderTools) {
+export async function findRunning(
+  rendered: readonly RenderedCluster[],
+  trees: TreePair,
+  tools: RenderTools,
+): Promise<RunningClusters> {
   const earlier: { object: string; commit: string }[] = [];
   const parsed = new Map<string, YamlFile>();
   let clusters = rendered;

@@ -4,6 +4,11 @@ import type { Base } from "./trees-base.ts";
 import { listChanged, readTree, type Tree } from "./trees-export.ts";
 import { type Checkout, listGit, readGit } from "./trees-git.ts";
 
+export interface MergedTree {
+  readonly tree: Tree;
+  readonly conflicts: readonly string[];
+}
+
 /**
  * The result of merging the working tree into the base's tip. A file with a conflict stays as the tip has it.
  * @param objects the object folder that has the uncommitted files
@@ -13,7 +18,7 @@ export async function mergeWorkingTree(
   base: Base,
   [tip, working]: [Tree, Tree],
   objects: string,
-) {
+): Promise<MergedTree> {
   if (base.tip === undefined) return { tree: working, conflicts: [] };
   const ancestor = await readTree(checkout, base.commit);
   const [later, differing] = [listChanged(ancestor, tip), listChanged(tip, working)].map(

@@ -5,11 +5,18 @@ import { describeEndedSupport, findEndedSupport } from "../../spec/support.ts";
 import { findOldVerification } from "../../cluster/examination/checks/backup-age.ts";
 import { findLowBackupMemory } from "../../cluster/examination/checks/backup-schedule.ts";
 import { runningVersions } from "../../cluster/examination/examination.ts";
-import { judgeHealth } from "../../cluster/examination/health.ts";
+import { judgeHealth, type Health } from "../../cluster/examination/health.ts";
 import { examineCastle, openStatusSources } from "../../cluster/examination/status/examine.ts";
 import { explainMissingCredentials } from "../../cluster/examination/status/status.ts";
+import type { HintedMessage } from "../../support/errors/castle-error.ts";
+import type { ClaimState } from "../../cluster/volumes/documents.ts";
 
-type CheckedCastle = Awaited<ReturnType<typeof runChecks>>;
+interface CheckedCastle {
+  readonly castle: string;
+  readonly health: Health;
+  readonly claims: readonly ClaimState[] | undefined;
+  readonly warnings: readonly HintedMessage[];
+}
 
 /** Runs the health checks. If one fails, it also warns if the secret store is outdated. */
 export async function checkHealth(context: CastleContext): Promise<CheckedCastle> {
@@ -18,7 +25,7 @@ export async function checkHealth(context: CastleContext): Promise<CheckedCastle
   return checked;
 }
 
-export async function runChecks(context: CastleContext) {
+export async function runChecks(context: CastleContext): Promise<CheckedCastle> {
   const sources = openStatusSources(context);
   const [examination] = await Promise.all([
     examineCastle(context, { thorough: false, sources }),

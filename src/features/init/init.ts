@@ -33,6 +33,12 @@ interface InitOptions extends BackupChoices {
   readonly dialogue: Dialogue | undefined;
 }
 
+export interface InitResult {
+  readonly path: string;
+  readonly summary: readonly string[];
+  readonly protection: readonly string[];
+}
+
 /**
  * Writes a new castle.yaml. With an endpoint, it fits the file to that Proxmox cluster, and `summary` says how.
  * @throws CastleError spec/exists, spec/invalid, command/usage, infra/…, secrets/…
@@ -40,7 +46,7 @@ interface InitOptions extends BackupChoices {
 export async function init(
   context: HostContext,
   { file, name, proxmox, readProxmox, dialogue, ...given }: InitOptions,
-) {
+): Promise<InitResult> {
   const path = resolve(context.cwd, file);
   const kind = proxmox ? "proxmox" : "lab";
   const template = renderTemplate(name, kind);

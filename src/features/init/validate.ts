@@ -5,14 +5,14 @@ import {
   validateConfigsIfPossible,
 } from "../../cluster/config/validate-configs.ts";
 import { assertValuesSet } from "../../spec/locked-files.ts";
-import { warnings } from "../../spec/warnings.ts";
+import { warnings, type SpecWarning } from "../../spec/warnings.ts";
 
 /**
  * Checks castle.yaml and the machine configurations that it renders, without a cluster.
  * @returns the warnings
  * @throws CastleError spec/…
  */
-export async function validateCastle(context: CastleContext) {
+export async function validateCastle(context: CastleContext): Promise<readonly SpecWarning[]> {
   assertVersionsUsable(context);
   assertValuesSet(context.castle);
   return [

@@ -13,6 +13,15 @@ export interface LabDownOptions {
   readonly deleteVolumes: boolean;
 }
 
+export interface LabDownResult {
+  readonly lab: string;
+  /** All disks are kept. */
+  readonly kept: boolean;
+  readonly keptVolumes: boolean;
+  /** Completes "This will …". Undefined if there is no such lab. */
+  readonly what: string | undefined;
+}
+
 /**
  * Removes a lab with all processes, networks and files, except its data disks. `what` describes the change, and is
  * undefined if the lab does not exist.
@@ -23,7 +32,7 @@ export async function takeLabDown(
   name: string | undefined,
   { file, dryRun, keepDisks, deleteVolumes }: LabDownOptions,
   confirm: (what: string) => Promise<void>,
-) {
+): Promise<LabDownResult> {
   const folders = await resolveLabFolders(context, file, name);
   const { lab } = folders;
   if (!(await labExists(context, lab))) return { lab, kept: false, keptVolumes: false, what: undefined };

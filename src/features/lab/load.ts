@@ -7,11 +7,18 @@ import { loadImages } from "../../lab/load-images.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { resolveLabFolders } from "./find-lab.ts";
+import type { LoadedImage } from "../../lab/documents.ts";
 
 export interface LoadOptions {
   readonly file: string;
   readonly as?: string;
   readonly dryRun: boolean;
+}
+
+export interface LoadedArchive {
+  readonly lab: string;
+  readonly dryRun: boolean;
+  readonly images: readonly LoadedImage[];
 }
 
 /** Loads the images of an archive into the lab's registry. @param archive a path, or - for `stdin` */
@@ -20,7 +27,7 @@ export async function loadArchive(
   archive: string,
   { file, as, dryRun }: LoadOptions,
   stdin: NodeJS.ReadableStream & { readonly isTTY?: boolean },
-) {
+): Promise<LoadedArchive> {
   const { report, signal, cwd } = context;
   const folders = await resolveLabFolders(context, file);
   const { lab } = folders;

@@ -13,8 +13,14 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { findMachine, requireRunningLab, resolveLabFolders } from "./find-lab.ts";
 
+export interface ConsoleOutput {
+  readonly lab: string;
+  readonly path: string;
+  readonly text: string;
+}
+
 /** Reads the console output since the last power-on, also of a machine that is off. `path` is the file that has it. */
-export async function readConsole(context: HostContext, file: string, node: string) {
+export async function readConsole(context: HostContext, file: string, node: string): Promise<ConsoleOutput> {
   assertRoot(context);
   const folders = await resolveLabFolders(context, file);
   const vmid = await findVmId(context, folders, { file, node });
@@ -95,7 +101,18 @@ export async function prepareExec(
 
 export type PowerAction = "on" | "off" | "cut";
 
-export async function setPower(context: HostContext, file: string, node: string, action: PowerAction) {
+export interface PowerResult {
+  readonly lab: string;
+  readonly machine: string;
+  readonly action: PowerAction;
+}
+
+export async function setPower(
+  context: HostContext,
+  file: string,
+  node: string,
+  action: PowerAction,
+): Promise<PowerResult> {
   const folders = await resolveLabFolders(context, file);
   const { control } = await requireRunningLab(context, folders);
   const machine = await findMachine(folders.lab, control, node);

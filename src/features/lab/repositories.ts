@@ -12,10 +12,17 @@ import { runStep } from "../../support/journal/step.ts";
 import { Secret } from "../../support/secret.ts";
 import { pinSite } from "../publish/lock/pin-site.ts";
 import { createPublishHost, selectSite } from "../publish/publish-target.ts";
-import { ensureRepository } from "../publish/source/new-repository.ts";
+import { ensureRepository, type RepositoryResult } from "../publish/source/new-repository.ts";
+
+export interface ClonedManifests {
+  readonly folder: string;
+  readonly remote: string;
+  readonly made: boolean;
+  readonly overrides: string;
+}
 
 /** Clones the lab's GitOps repository for the user. @throws CastleError lifecycle/not-raised, platform/not-installed … */
-export async function cloneManifests(context: CastleContext, path: string) {
+export async function cloneManifests(context: CastleContext, path: string): Promise<ClonedManifests> {
   const { gitops, name } = context.castle;
   if (gitops === undefined) {
     throw new CastleError("platform/not-installed", {
@@ -43,6 +50,12 @@ export async function cloneManifests(context: CastleContext, path: string) {
   return { folder, remote, made, overrides: overridesFolder(gitops) };
 }
 
+export interface CreatedSource extends RepositoryResult {
+  readonly site: string;
+  readonly folder: string;
+  readonly remote: string;
+}
+
 /**
  * Creates a site's repository: a work tree where castle.yaml says, with the lab's Git server as its remote.
  * @param from the folder with the first content of the repository
@@ -51,7 +64,7 @@ export async function createSource(
   context: CastleContext,
   name: string | undefined,
   { file, from }: { readonly file: string; readonly from: string },
-) {
+): Promise<CreatedSource> {
   const { castle, cwd, env: environment, report, signal } = context;
   const site = selectSite(castle.sites ?? [], name, file);
   const hypervisor = getLab(castle);

@@ -10,6 +10,9 @@ import { findLab } from "../../lab/daemon/launch.ts";
 import { readSettings } from "../../lab/daemon/settings.ts";
 import type { LabFolders } from "../../lab/folders.ts";
 import { resolveLabFolders } from "./find-lab.ts";
+import type { UplinkSettings } from "../../lab/uplink/settings.ts";
+import type { OperationResponse } from "../../lab/daemon/control-protocol.ts";
+import type { LabDescriptor } from "../../lab/descriptor.ts";
 
 export interface StoppedLab {
   readonly lab: string;
@@ -22,7 +25,20 @@ export interface StoppedLab {
   readonly remains: "data" | "files" | "nothing";
 }
 
-export async function readLabStatus(context: HostContext, file: string, name: string | undefined) {
+export interface RunningLabStatus
+  extends Pick<LabDescriptor, "network" | "hosts">,
+    Omit<OperationResponse<"status">, "name"> {
+  readonly lab: string;
+  readonly up: true;
+  readonly endpoint: string;
+  readonly uplink: (UplinkSettings & { readonly cacheBytes: number }) | undefined;
+}
+
+export async function readLabStatus(
+  context: HostContext,
+  file: string,
+  name: string | undefined,
+): Promise<RunningLabStatus | StoppedLab> {
   const folders = await resolveLabFolders(context, file, name);
   const running = await findLab(folders);
   if (running === undefined) return readStoppedLab(context, folders);

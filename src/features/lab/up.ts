@@ -16,10 +16,19 @@ import { type LabSettings, readLabVersions, readSettings } from "../../lab/daemo
 import type { LabFolders } from "../../lab/folders.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { requireLabHypervisor, resolveLabFolders } from "./find-lab.ts";
+import type { LabMachine } from "../../lab/daemon/control-protocol.ts";
 
 export interface LabUpOptions {
   readonly file: string;
   readonly installTools: boolean;
+}
+
+export interface StartedLab {
+  readonly machines: readonly LabMachine[];
+  readonly environment: string;
+  readonly certificate: string;
+  readonly lab: string;
+  readonly endpoint: string;
 }
 
 /** Starts an empty hypervisor, or the lab from before a restart of the host, with the machines that were on. */
@@ -27,7 +36,7 @@ export async function bringLabUp(
   context: HostContext,
   name: string | undefined,
   { file, installTools }: LabUpOptions,
-) {
+): Promise<StartedLab> {
   assertRoot(context);
   const folders = await resolveLabFolders(context, file, name);
   const saved = await readSettings(folders);

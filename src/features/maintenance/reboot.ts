@@ -24,11 +24,16 @@ import { assertConfigured, checkStartable } from "./start-nodes.ts";
 /** Milliseconds without an improvement after which a node counts as unhealthy. It is restarted either way. */
 const QUIET_PERIOD_MS = 3_000;
 
+export interface RebootPlan {
+  readonly nodes: readonly CastleNode[];
+  readonly notes: readonly string[];
+}
+
 /**
  * @param names empty: all nodes that are not in maintenance
  * @throws CastleError lifecycle/no-such-node, lifecycle/in-maintenance, lifecycle/not-started
  */
-export async function planReboot(run: CastleRun, names: readonly string[]) {
+export async function planReboot(run: CastleRun, names: readonly string[]): Promise<RebootPlan> {
   const { castle } = run;
   const named = names.map((name) => getNode(run, name));
   const maintenance = await findMaintenance(run);

@@ -10,12 +10,27 @@ import {
 } from "./host-maintenance.ts";
 import { checkStartable } from "./start-nodes.ts";
 import { runChange } from "../../cluster/change/run-change.ts";
-import { collectWarnings } from "../../support/journal/warnings.ts";
+import { collectWarnings, type Warning } from "../../support/journal/warnings.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import { assertCreated } from "./run-start.ts";
+import type { Outage } from "./documents.ts";
+import type { QuorumStatus } from "../../cluster/infrastructure/quorum/quorum-status.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+
+export interface StartedMaintenance {
+  readonly host: string;
+  readonly nodes: readonly CastleNode[];
+  readonly quorum: QuorumStatus;
+  readonly outages: readonly Outage[];
+  readonly done: boolean;
+}
 
 /** `castle maintenance start`. */
-export async function runMaintenanceStart(context: CastleContext, flags: ChangeFlags, name: string) {
+export async function runMaintenanceStart(
+  context: CastleContext,
+  flags: ChangeFlags,
+  name: string,
+): Promise<StartedMaintenance> {
   const outcome = await runChange(context, flags, {
     verb: "maintenance start",
     plan: async (run) => {
@@ -38,8 +53,19 @@ export async function runMaintenanceStart(context: CastleContext, flags: ChangeF
   return { host, nodes, quorum, outages, done: outcome.done && nodes.length > 0 };
 }
 
+export interface EndedMaintenance {
+  readonly host: string;
+  readonly nodes: readonly CastleNode[];
+  readonly warnings: readonly Warning[];
+  readonly done: boolean;
+}
+
 /** `castle maintenance end`. */
-export async function runMaintenanceEnd(context: CastleContext, flags: ChangeFlags, name: string) {
+export async function runMaintenanceEnd(
+  context: CastleContext,
+  flags: ChangeFlags,
+  name: string,
+): Promise<EndedMaintenance> {
   const { report, warnings } = collectWarnings(context.report);
   await assertCreated(context);
   // It destroys nothing, so it plans only once, under the lock.

@@ -5,12 +5,18 @@ import { affectNodes } from "../../cluster/infrastructure/effects.ts";
 import { findMaintenance } from "../../cluster/infrastructure/maintenance.ts";
 import { checkStartable, startNodes } from "./start-nodes.ts";
 import { runChange } from "../../cluster/change/run-change.ts";
-import type { Castle } from "../../spec/castle.ts";
-import { groupByHost, type Maintenance } from "../../spec/maintenance.ts";
-import { collectWarnings } from "../../support/journal/warnings.ts";
+import type { Castle, CastleNode } from "../../spec/castle.ts";
+import { groupByHost, type Maintenance, type HostInMaintenance } from "../../spec/maintenance.ts";
+import { collectWarnings, type Warning } from "../../support/journal/warnings.ts";
+
+export interface StartResult {
+  readonly nodes: readonly CastleNode[];
+  readonly maintenance: readonly HostInMaintenance[];
+  readonly warnings: readonly Warning[];
+}
 
 /** `castle start`. */
-export async function runStart(context: CastleContext, flags: ChangeFlags) {
+export async function runStart(context: CastleContext, flags: ChangeFlags): Promise<StartResult> {
   const { report, warnings } = collectWarnings(context.report);
   await assertCreated(context);
   // It destroys nothing, so it plans only once, under the lock.

@@ -3,7 +3,7 @@ import { openUrgentStore } from "../../cluster/secrets/urgent-store.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { affectNodes } from "../../cluster/infrastructure/effects.ts";
 import { listShares } from "../../cluster/infrastructure/providers.ts";
-import { assertAllOff } from "./shut-down-node.ts";
+import { assertAllOff, type NodeShutdown } from "./shut-down-node.ts";
 import { checkStopCredentials, toCredentialWarning } from "./stop-credentials.ts";
 import { STOP_SHARES, type StopClock, stopCluster } from "./stop.ts";
 import { runChange } from "../../cluster/change/run-change.ts";
@@ -13,6 +13,8 @@ import { listMachines } from "../../cluster/infrastructure/machines.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { ChangeFlags } from "../../cluster/change/change.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
+import type { CredentialCheck } from "./documents.ts";
+import type { Castle } from "../../spec/castle.ts";
 
 export interface StopRequest extends ChangeFlags {
   readonly file: string;
@@ -25,8 +27,19 @@ const SECRETS = ["talosconfig", "kubeconfig", "handed-over", "gitops-credentials
 /** The minimum lets the store fall back on its local copy if Infisical is off. */
 const STORE_TIMEOUT_MS = { min: 6_000, max: 30_000 };
 
+export interface StopResult {
+  readonly castle: Castle;
+  readonly order: readonly string[];
+  readonly question: string;
+  readonly credentials: readonly CredentialCheck[];
+  readonly nodes: readonly NodeShutdown[] | undefined;
+}
+
 /** `castle stop`. A dry run has no `nodes`. @throws CastleError lifecycle/still-running */
-export async function runStop(host: HostContext, { file, deadline, ...flags }: StopRequest) {
+export async function runStop(
+  host: HostContext,
+  { file, deadline, ...flags }: StopRequest,
+): Promise<StopResult> {
   const { context, failure } = await openCastle(host, file, deadline);
   const { castle } = context;
   const order = castle.nodes

@@ -117,7 +117,18 @@ export const CREDENTIAL_TITLES = {
   kubeconfig: "The kubeconfig",
 } as const;
 
-export function toCredentialWarning({ name, status, reason, consequence, hint }: CredentialCheck) {
+export interface CredentialWarning {
+  readonly message: string;
+  readonly hint: string | undefined;
+}
+
+export function toCredentialWarning({
+  name,
+  status,
+  reason,
+  consequence,
+  hint,
+}: CredentialCheck): CredentialWarning {
   const finding = status === "unknown" ? "could not be tested" : `is ${status}`;
   return { message: `${CREDENTIAL_TITLES[name]} ${finding}: ${reason}. ${consequence}`, hint };
 }

@@ -97,7 +97,17 @@ export async function pullParts(context: HostContext, flags: PartsFlags): Promis
   return [...plan.downloads, ...builds].map(({ name }) => name);
 }
 
-export async function exportArchive(context: HostContext, flags: PartsFlags, archive: string) {
+export interface ExportedArchive {
+  readonly file: string;
+  readonly bytes: number;
+  readonly parts: readonly string[];
+}
+
+export async function exportArchive(
+  context: HostContext,
+  flags: PartsFlags,
+  archive: string,
+): Promise<ExportedArchive> {
   const { cwd, report, signal } = context;
   const { store, names: needed, runsTerraform } = await selectParts(context, flags);
   const names = runsTerraform && (await store.origin("tofu")) !== undefined ? [...needed, "tofu"] : needed;
@@ -111,7 +121,12 @@ export async function exportArchive(context: HostContext, flags: PartsFlags, arc
   return { file, bytes, parts: names };
 }
 
-export async function importArchive(context: HostContext, archive: string) {
+export interface ImportedArchive {
+  readonly file: string;
+  readonly parts: readonly string[];
+}
+
+export async function importArchive(context: HostContext, archive: string): Promise<ImportedArchive> {
   const { cwd, report, signal } = context;
   const file = resolve(cwd, archive);
   const step = { id: "import", title: `Parts imported from ${archive}` };

@@ -29,17 +29,24 @@ export interface PastRelease {
   readonly before: ImageVersion | undefined;
 }
 
-export type ReleaseHistory = Awaited<ReturnType<typeof readReleaseHistory>>;
+export interface ReleaseHistory {
+  readonly tip: Tip;
+  readonly live: LiveRelease;
+  /** In order of their first commit, oldest first, each once. */
+  readonly releases: readonly PastRelease[];
+}
 
 /** @param seen a tip that was fetched a moment ago @throws CastleError gitops/… */
-export async function readReleaseHistory(delivery: Pick<Delivery, "site" | "manifests">, seen?: Tip) {
+export async function readReleaseHistory(
+  delivery: Pick<Delivery, "site" | "manifests">,
+  seen?: Tip,
+): Promise<ReleaseHistory> {
   const { repository } = delivery.manifests;
   const tip = seen ?? (await repository.fetchTip());
   const live = await readLiveRelease(delivery, tip);
   return {
     tip,
     live,
-    /** In order of their first commit, oldest first, each once. */
     releases: await readReleases(delivery, tip, live.place.file),
   };
 }

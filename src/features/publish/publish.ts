@@ -77,8 +77,13 @@ export async function publish(delivery: Delivery, options: PublishOptions): Prom
   }
 }
 
+export interface StartedRun {
+  readonly run: DeliveryRun;
+  readonly preflight: PreflightResult;
+}
+
 /** Starts a publication or its dry run with the preflight. */
-export async function startRun(delivery: Delivery, options: PreflightOptions) {
+export async function startRun(delivery: Delivery, options: PreflightOptions): Promise<StartedRun> {
   const run = new DeliveryRun(delivery, releaseTag(delivery.site.name, options.source.commit));
   const preflight = await run.phase({ phase: "source", step: "preflight", title: "Preflight" }, () =>
     runPreflight(delivery, run, options),

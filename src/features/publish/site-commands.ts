@@ -1,7 +1,7 @@
 import { recordRun } from "../../cluster/change/record-run.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
 import { listReleases } from "./history.ts";
-import { pinSite } from "./lock/pin-site.ts";
+import { pinSite, type LockPlan } from "./lock/pin-site.ts";
 import { planRelease } from "./publish-plan.ts";
 import { type PublishHost, type PublishTarget, withSource } from "./publish-site.ts";
 import {
@@ -14,7 +14,9 @@ import {
 import { publish, type PublishOptions } from "./publish.ts";
 import { proveCurrentRelease } from "./resume.ts";
 import { rollback } from "./rollback.ts";
-import type { PublishPlan, Receipt } from "./documents.ts";
+import type { PublishPlan, Receipt, KnownRelease, WrittenFile } from "./documents.ts";
+import type { Site } from "../../spec/castle.ts";
+import type { DeliverySite } from "./delivery/delivery.ts";
 
 /** Selects a site. The name is optional if the file has only one. */
 export interface SiteRequest {
@@ -76,22 +78,39 @@ export async function rollBackSite(
   );
 }
 
-export function listSiteReleases(context: HostContext, request: SiteRequest) {
+export interface SiteReleases {
+  readonly site: DeliverySite;
+  readonly releases: readonly KnownRelease[];
+}
+
+export function listSiteReleases(context: HostContext, request: SiteRequest): Promise<SiteReleases> {
   return withSite(context, request, async (target) => ({
     site: target.site,
     releases: await listReleases(target),
   }));
 }
 
+export interface LockedSite extends LockPlan {
+  readonly site: Site;
+}
+
 /** Writes castle.lock. */
-export function lockSite(context: HostContext, request: SiteRequest & { readonly pages?: string }) {
+export function lockSite(
+  context: HostContext,
+  request: SiteRequest & { readonly pages?: string },
+): Promise<LockedSite> {
   return withSite(context, request, async ({ cluster }, found) => ({
     site: found.site,
     ...(await pinSite(createHost(context, found), found.folder, cluster?.api, request.pages)),
   }));
 }
 
-export function writeDockerFiles(context: HostContext, request: SiteRequest) {
+export interface DockerFiles {
+  readonly site: Site;
+  readonly files: readonly WrittenFile[];
+}
+
+export function writeDockerFiles(context: HostContext, request: SiteRequest): Promise<DockerFiles> {
   return withSite(context, request, async (target, found) => {
     const { writeDockerfile } = await import("./dockerfile.ts");
     return {

@@ -8,9 +8,10 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { tryPoll } from "../../support/poll.ts";
 import type { PlanDrill } from "../backup/verify/verify-backup.ts";
-import { judgeApplications, type TwinObservation } from "./judge-applications.ts";
+import { judgeApplications, type TwinObservation, type JudgedApplication } from "./judge-applications.ts";
 import { reportTwin } from "./run-twin.ts";
 import { planTwin, type Twin, withTwin } from "./twin.ts";
+import type { DrilledApplication } from "../backup/documents.ts";
 
 const STEP = { id: "rehearsal", title: "Applications on a twin in a lab" };
 
@@ -31,15 +32,20 @@ export const planDrill: PlanDrill = async (context, source, { timeout, installTo
   return () => runStep(context.report, STEP, () => withTwin(own, plan, options, watch));
 };
 
+export interface WatchedApplications {
+  readonly applications: readonly DrilledApplication[];
+  readonly incomplete: boolean;
+}
+
 /** Waits until every application has started, or for twice the timeout. */
 export async function watchApplications(
   twin: Twin,
   api: Api,
   known: Pick<TwinObservation, "saved" | "since">,
-) {
+): Promise<WatchedApplications> {
   const { run, volumes } = twin;
   const [{ signal }, lostImages] = [run, twin.lostImages.map(({ object }) => object)];
-  let judged: ReturnType<typeof judgeApplications> = [];
+  let judged: readonly JudgedApplication[] = [];
   const check = async () => {
     const [pods, lacks] = [await list(api, Pods, { signal }), await twin.listUntestable()];
     const claims = await list(api, PersistentVolumeClaims, { signal });

@@ -31,8 +31,10 @@ const listClaims = ({ metadata, spec }: Pod) =>
   listClaimNames(spec).map((name) => `${metadata.namespace}/${name}`);
 const untested = (reason: string) => ({ outcome: "untested", fails: false, reason }) as const;
 
+export type JudgedApplication = DrilledApplication & Judgment;
+
 /** Judges each workload that stores data. A restored claim that none of them uses is listed as untested. */
-export function judgeApplications(twin: TwinObservation): readonly (DrilledApplication & Judgment)[] {
+export function judgeApplications(twin: TwinObservation): readonly JudgedApplication[] {
   const pods = twin.pods.filter((pod) => !hasFinished(pod) && !isTerminating(pod));
   // Like a Job's pod, one that is not restarted has ended with the backup, or will end soon.
   const oneOff = new Set(

@@ -162,12 +162,18 @@ function compareStates(before: ClusterState, after: ClusterState): readonly Find
   ];
 }
 
+export interface Coverage {
+  readonly tested: number;
+  readonly total: number;
+  readonly untested: readonly string[];
+}
+
 /** @param live names of the real cluster's workloads, some of which may get no pod on the twin */
 export function assessCoverage(
   live: readonly string[],
   twin: ReadonlyMap<string, Workload>,
   untestable?: ReadonlyMap<string, string>,
-) {
+): Coverage {
   const names = [...new Set([...twin.keys(), ...live])];
   const untested = names.flatMap((name) => {
     if (untestable?.has(name) === true) return [`${name}: ${untestable.get(name)}`];

@@ -38,7 +38,11 @@ export interface FailedCommand {
 }
 
 /** Replaces the last failure of the cluster in `file`. @returns false if the error is not worth a report */
-export async function recordFailure(context: HostContext, file: string, failed: FailedCommand) {
+export async function recordFailure(
+  context: HostContext,
+  file: string,
+  failed: FailedCommand,
+): Promise<boolean> {
   const { code, exitCode, message, hint, cause } = failed.error;
   if (exitCode === 2 || NOT_RECORDED.test(code)) return false;
   const { castle, folder } = await readBareSpec(context, file);

@@ -55,7 +55,11 @@ function refuse(message: string): never {
  * @param steps instead of those of the last failed command, which is left out unless one of them has failed
  * @returns whether the report has a failed command
  */
-export async function writeReport(context: CastleContext, file: ReportFile, steps?: readonly ReportStep[]) {
+export async function writeReport(
+  context: CastleContext,
+  file: ReportFile,
+  steps?: readonly ReportStep[],
+): Promise<boolean> {
   const { castle } = context;
   const hasPassed = steps?.every(({ result }) => result !== "failed") === true;
   const failure = hasPassed ? undefined : await readFailure(context);

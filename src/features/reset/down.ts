@@ -15,8 +15,9 @@ import { saveCertificates } from "../../cluster/platform/certificates/saved-cert
 import { saveManifests } from "../../cluster/platform/gitops/saved-manifests.ts";
 import { saveClusterKeys } from "../../cluster/platform/sops-secret.ts";
 import { saveVolumesBeforeWipe } from "../../cluster/backup/restore/external-volumes.ts";
+import type { Machine } from "../../clients/machines/provider.ts";
 
-export function listOwnMachines(run: CastleRun) {
+export function listOwnMachines(run: CastleRun): Promise<readonly Machine[]> {
   return askProviders(run, ({ manager }, own) => manager?.listOwn(own, run.home));
 }
 

@@ -14,6 +14,7 @@ import { readEtcdMembership } from "../../cluster/infrastructure/etcd/membership
 import { waitUntilWiped, type NodeContent, waitForNode, wipeNode } from "../../cluster/node/wipe-node.ts";
 import { PowerControl } from "../../cluster/infrastructure/power-control.ts";
 import { saveVolumesBeforeWipe } from "../../cluster/backup/restore/external-volumes.ts";
+import type { Secret } from "../../support/secret.ts";
 
 /** The outcome for each node, by its name. */
 export type ResetOutcome = Readonly<Record<string, (typeof OUTCOMES)[NodeContent]>>;
@@ -72,7 +73,7 @@ export async function reset(original: CastleRun): Promise<ResetOutcome> {
 }
 
 /** @throws CastleError lifecycle/not-raised */
-export async function requireTalosconfig({ castle, store }: CastleRun) {
+export async function requireTalosconfig({ castle, store }: CastleRun): Promise<Secret> {
   const talosconfig = await store.get("talosconfig");
   if (talosconfig !== undefined) return talosconfig;
   throw new CastleError("lifecycle/not-raised", {

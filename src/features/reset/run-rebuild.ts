@@ -8,15 +8,18 @@ import {
   createRotationStore,
   type KeyLossFlags,
 } from "../../cluster/secrets/durable-store.ts";
-import { runChangeWithUp, type UpRequest } from "../../cluster/up/change-with-up.ts";
-import { isReported } from "../../cluster/plan/node-change-plan.ts";
+import { runChangeWithUp, type UpRequest, type CreatedCastle } from "../../cluster/up/change-with-up.ts";
+import { isReported, type NodeChangePlan } from "../../cluster/plan/node-change-plan.ts";
+import type { Reviewed } from "../../cluster/change/change.ts";
 
 export interface RebuildRequest extends UpRequest, KeyLossFlags {
   readonly newClusterSecrets: boolean;
 }
 
+export type RebuildResult = Reviewed<NodeChangePlan> & { readonly created: CreatedCastle | undefined };
+
 /** `castle rebuild`. A dry run has no `created`. */
-export async function runRebuild(context: CastleContext, request: RebuildRequest) {
+export async function runRebuild(context: CastleContext, request: RebuildRequest): Promise<RebuildResult> {
   const { castle } = context;
   const { newClusterSecrets } = request;
   if (newClusterSecrets) await assertDurable(context, request);

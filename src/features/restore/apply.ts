@@ -30,13 +30,23 @@ import { removeEtcd } from "./remove-etcd.ts";
 import { restoreDisks } from "./restore-disks.ts";
 import { dropFormerAuthorities, openNodeClients, restoreSecrets } from "./restore-secrets.ts";
 import type { SurveyedNode } from "./survey-nodes.ts";
+import type { VolumeRestore } from "../../cluster/backup/restore/place-volumes.ts";
+
+export interface AppliedRestore {
+  readonly volumes: readonly VolumeRestore[];
+  readonly emptyClaims: readonly string[];
+}
 
 /**
  * Restores the secrets, removes etcd's data, and brings the cluster up from the snapshot. An interrupted restore starts
  * over, so that no half-restored etcd is used. Until etcd and the disks have their data, a marker in the secret store
  * keeps `castle up` from starting empty.
  */
-export async function applyRestore(run: UpRun, source: RestoreSource, plan: RestorePlan) {
+export async function applyRestore(
+  run: UpRun,
+  source: RestoreSource,
+  plan: RestorePlan,
+): Promise<AppliedRestore> {
   const { report, store } = run;
   const {
     contents: { manifest, secrets },

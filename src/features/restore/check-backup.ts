@@ -15,7 +15,7 @@ import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { assertBackupCni } from "../../cluster/platform/pod-network/guard.ts";
 import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
 import { getVersion } from "../../clients/talos/machine.ts";
-import { findDataLoss } from "./data-loss.ts";
+import { findDataLoss, type FoundLoss } from "./data-loss.ts";
 import type { DataLoss } from "./documents.ts";
 import { openNodeClients } from "./restore-secrets.ts";
 import { readStorageObjects, type StorageSource } from "./storage/check-storage.ts";
@@ -76,7 +76,7 @@ async function compareWithCluster(
   name: string,
   contents: BackupContents,
   history: EtcdHistory,
-): ReturnType<typeof findDataLoss> {
+): Promise<FoundLoss> {
   const { castle, signal } = context;
   const infrastructure = await findInfrastructure(context);
   if (infrastructure === undefined) return { loss: { kind: "unknown", reason: "its lab is not up" } };

@@ -34,11 +34,16 @@ const LASTING_CHECKS: ReadonlySet<string> = new Set([
   "volume-holds",
 ]);
 
+export interface RestoredHealth {
+  readonly healthy: boolean;
+  readonly workloads: readonly MissingWorkload[];
+}
+
 /** Waits for what recovers by itself after a restore, and reports the rest. */
 export function checkRestoredCastle(
   context: CastleContext,
   volumes: readonly VolumeLocation[],
-): Promise<{ readonly healthy: boolean; readonly workloads: readonly MissingWorkload[] }> {
+): Promise<RestoredHealth> {
   const { report, signal } = context;
   const wait = { signal, timeout: SETTLE_TIMEOUT_MS };
   return runStep(report, { id: "health", title: "castle health" }, () =>

@@ -11,11 +11,16 @@ import type { DataLoss } from "./documents.ts";
 /** Milliseconds for reading the etcd of a cluster that may be dead. */
 const READ_TIMEOUT_MS = 20_000;
 
+export interface FoundLoss {
+  readonly loss: DataLoss;
+  readonly live?: Keys;
+}
+
 /** `live` has the keys of the cluster's etcd. @throws CastleError command/interrupted */
 export async function findDataLoss(
   run: Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">,
   backup: EtcdHistory,
-): Promise<{ readonly loss: DataLoss; readonly live?: Keys }> {
+): Promise<FoundLoss> {
   const talosconfig = await run.store.get("talosconfig");
   if (talosconfig === undefined) {
     return {

@@ -18,9 +18,14 @@ import { assertUnlocked } from "../../spec/locked-files.ts";
 import { listFileBytes } from "../../spec/values.ts";
 import { exists } from "../../support/exists.ts";
 import { quoteForShell } from "../../support/quote.ts";
-import { findBackup, findBackupFile, readBackup } from "../../cluster/backup/find-backups.ts";
+import {
+  findBackup,
+  findBackupFile,
+  readBackup,
+  type FoundBackup,
+} from "../../cluster/backup/find-backups.ts";
 import { openStorageAt } from "../../cluster/backup/open-storage.ts";
-import type { HostContext, SpecFile } from "../../cluster/context/context.ts";
+import type { HostContext, SpecFile, CastleContext } from "../../cluster/context/context.ts";
 import { loadUserIdentity } from "../../cluster/secrets/secret-store.ts";
 import { parseSpecFile, readBareSpec, readSpecText } from "../../cluster/config/spec-file.ts";
 import { fetchSecrets } from "../../cluster/secrets/current-secrets.ts";
@@ -40,12 +45,25 @@ export interface OpenFlags extends Partial<VolumeFlags> {
   readonly proxmox?: ProxmoxOptions | undefined;
 }
 
+export interface OpenedRestore {
+  readonly spec: SpecFile;
+  readonly location: FoundBackup;
+  readonly contents: CompletedBackup;
+  /** The files that only the backup has, by their paths. */
+  readonly missing: ReadonlyMap<string, Uint8Array>;
+  readonly restored: NonNullable<CastleContext["restored"]>;
+}
+
 /**
  * Opens a backup and reads the spec. The backup stands in for the spec and its files where they do not exist. Writes
  * nothing: `missing` has those files by their absolute paths.
  * @throws CastleError backup/…, spec/…, secrets/…
  */
-export async function openRestore(context: HostContext, backup: string, flags: OpenFlags) {
+export async function openRestore(
+  context: HostContext,
+  backup: string,
+  flags: OpenFlags,
+): Promise<OpenedRestore> {
   const { file, from, proxmox } = flags;
   const hasSpec = await exists(resolve(context.cwd, file));
   // A repeated command must choose the same backup, although its castle.yaml would prefer an older one from these hosts.

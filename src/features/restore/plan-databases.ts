@@ -10,11 +10,21 @@ import { STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
 import { findDatabase } from "../../cluster/backup/volumes/selection.ts";
 import { openObjects } from "../../cluster/backup/restore/backup-copies.ts";
 
+export interface DatabasePlan {
+  readonly held: readonly HeldVolume[];
+  readonly left: readonly string[];
+  readonly notes: readonly string[];
+}
+
 /**
  * Decides what `castle restore` does with the CloudNativePG databases of its backup.
  * @param overwrite the owner has asked for the backup's data, also for the databases with a WAL archive
  */
-export async function planDatabases(contents: BackupContents, overwrite: boolean, signal: AbortSignal) {
+export async function planDatabases(
+  contents: BackupContents,
+  overwrite: boolean,
+  signal: AbortSignal,
+): Promise<DatabasePlan> {
   const { claims: saved, volumes: { held: all = [], missing = [] } = {} } = contents.manifest;
   // etcd may have encrypted its objects.
   const archives =

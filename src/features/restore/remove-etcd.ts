@@ -21,10 +21,17 @@ import { findEmptyClaims } from "./empty-claims.ts";
 import type { RestorePlan, RestoreSource } from "./plan.ts";
 import { prepareRestarts, restartNodes } from "./restart-nodes.ts";
 import { checkStorage, type StorageCheck } from "./storage/check-storage.ts";
-import { refuseUnreachable, selectByState, surveyNodes } from "./survey-nodes.ts";
+import { refuseUnreachable, selectByState, surveyNodes, type SurveyedNode } from "./survey-nodes.ts";
 import type { Wipes } from "./wipe-partition.ts";
 
 const MOUNT_TIMEOUT_MS = 60_000;
+
+export interface EtcdRemoval {
+  readonly nodes: readonly SurveyedNode[];
+  readonly lost: readonly string[];
+  readonly emptyClaims: readonly string[];
+  readonly values: ReadonlyMap<string, Buffer>;
+}
 
 /**
  * Removes etcd's data from the control planes, and restarts the nodes, so that none has cached state from it. All
@@ -36,7 +43,7 @@ export async function removeEtcd(
   clients: NodeClients,
   given: RestoreSource,
   { wipes, acceptedRisks = [] }: RestorePlan,
-) {
+): Promise<EtcdRemoval> {
   const source = { ...given, storage: { ...given.storage, planned: acceptedRisks } };
   const { home, report, store } = run;
   const { nodes, planes, restarts, storage } = await runStep(

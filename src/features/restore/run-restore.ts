@@ -1,5 +1,5 @@
 import type { ChangeFlags } from "../../cluster/change/change.ts";
-import type { HostContext } from "../../cluster/context/context.ts";
+import type { HostContext, SpecFile } from "../../cluster/context/context.ts";
 import { isolateRestoredLab } from "../../cluster/hypervisor/lab-uplink.ts";
 import { ensurePrerequisites } from "../../cluster/hypervisor/prerequisites.ts";
 import { castleHome } from "../../cluster/infrastructure/home.ts";
@@ -11,12 +11,12 @@ import { isFailure } from "../../support/errors/failure.ts";
 import { exists } from "../../support/exists.ts";
 import { applyRestore } from "./apply.ts";
 import { checkBackup } from "./check-backup.ts";
-import { checkRestoredCastle } from "./check-health.ts";
+import { checkRestoredCastle, type RestoredHealth } from "./check-health.ts";
 import { checkVolumes, formatVolumePlan, type VolumeFlags } from "./check-volumes.ts";
 import { formatLoss } from "./data-loss.ts";
 import { readLayout } from "./empty-claims.ts";
 import { planRelocation } from "./move/plan-move.ts";
-import { type OpenFlags, openRestore, writeMissingFiles } from "./open-backup.ts";
+import { type OpenFlags, openRestore, writeMissingFiles, type OpenedRestore } from "./open-backup.ts";
 import {
   assertWipesControlPlanes,
   planClusterRestore,
@@ -26,6 +26,10 @@ import {
 } from "./plan.ts";
 import { resolveNodeName } from "../../spec/node-names.ts";
 import { createConfirmation } from "../../cluster/change/agreement.ts";
+import type { Castle } from "../../spec/castle.ts";
+import type { FoundBackup } from "../../cluster/backup/find-backups.ts";
+import type { DataLoss } from "./documents.ts";
+import type { VolumeRestore } from "../../cluster/backup/restore/place-volumes.ts";
 
 export interface RestoreRequest
   extends Pick<ChangeFlags, "dryRun" | "timeout">,
@@ -38,11 +42,28 @@ export interface RestoreRequest
   readonly installTools: boolean;
 }
 
+export interface RestoreResult {
+  readonly castle: Castle;
+  readonly location: FoundBackup;
+  readonly source: RestoreSource;
+  /** The files that are written from the backup. */
+  readonly files: readonly string[];
+  readonly changes: readonly string[];
+  readonly loss: DataLoss;
+  readonly emptyClaims: readonly string[];
+  /** Undefined after a dry run. */
+  readonly result: (RestoredHealth & { readonly volumes: readonly VolumeRestore[] }) | undefined;
+}
+
 /**
  * `castle restore`. Checks a backup, and restores the cluster from it. A dry run has no `result`.
  * @throws CastleError backup/… before anything is touched; lifecycle/…, talos/…
  */
-export async function runRestore(host: HostContext, name: string, given: RestoreRequest) {
+export async function runRestore(
+  host: HostContext,
+  name: string,
+  given: RestoreRequest,
+): Promise<RestoreResult> {
   const opened = await openRestore(host, name, given);
   return restoreOpened(host, opened, given).catch(async (error: unknown) => {
     const isAboutSpec = isFailure(error) && /^(?:infra\/|volume\/|lifecycle\/address-)/.test(error.code);
@@ -57,15 +78,23 @@ export async function runRestore(host: HostContext, name: string, given: Restore
   });
 }
 
+export interface RestoredConfig {
+  readonly spec: SpecFile;
+  readonly files: readonly string[];
+  readonly repeat: string;
+}
+
 /** `castle restore --config-only`. @returns the files that were missing, and the arguments that restore the cluster */
-export async function restoreConfig(host: HostContext, name: string, given: RestoreRequest) {
+export async function restoreConfig(
+  host: HostContext,
+  name: string,
+  given: RestoreRequest,
+): Promise<RestoredConfig> {
   const opened = await openRestore(host, name, given);
   const repeat = formatArguments(opened.location.argument, given);
   if (!given.dryRun) await writeConfig(opened, repeat);
   return { spec: opened.spec, files: [...opened.missing.keys()], repeat };
 }
-
-type OpenedRestore = Awaited<ReturnType<typeof openRestore>>;
 
 /** With the backup's castle.yaml alone, `castle up` would take the cluster for a new one. */
 async function writeConfig({ spec, missing }: OpenedRestore, awaitedRestore: string): Promise<void> {

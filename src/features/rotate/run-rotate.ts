@@ -1,4 +1,4 @@
-import type { ChangeFlags } from "../../cluster/change/change.ts";
+import type { ChangeFlags, ChangeOutcome } from "../../cluster/change/change.ts";
 import { ageIdentityRotation } from "./age-identity.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
@@ -12,9 +12,25 @@ import {
 import { readServerVersion } from "../../clients/kubernetes/model/read.ts";
 import { findRotation } from "./rotations.ts";
 import { withClusterApi } from "../../cluster/infrastructure/cluster-access.ts";
+import type { ChangePlan } from "../../cluster/plan/change-plan.ts";
+
+export interface PlannedRotation extends ChangePlan {
+  readonly steps: readonly string[];
+  /** An interrupted rotation is finished. */
+  readonly resumes: boolean;
+  readonly advice: readonly string[];
+  readonly notes: readonly string[];
+  /** Completes "This will …". */
+  readonly what: string;
+  readonly isEmpty: boolean;
+}
 
 /** `castle rotate`. @throws CastleError command/usage, lifecycle/needs-yes */
-export function runRotate(context: CastleContext, flags: ChangeFlags & KeyLossFlags, credential: string) {
+export function runRotate(
+  context: CastleContext,
+  flags: ChangeFlags & KeyLossFlags,
+  credential: string,
+): Promise<ChangeOutcome<PlannedRotation, readonly string[]>> {
   const rotation = findRotation(credential);
   const planRotation = async (run?: CastleRun) => {
     // Its plan would first ask for a file to save the key in, which does not help a CI job.

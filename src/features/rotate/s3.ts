@@ -35,12 +35,21 @@ async function readKeys({ castle, env }: CastleContext, store: SecretStore) {
   return { ...chooseKeys(stored, { ...stored, accessKey, secretKey }, progress), progress };
 }
 
+export interface S3Keys {
+  readonly old: S3Access;
+  readonly next: S3Access | undefined;
+}
+
 /**
  * The key to retire, and its replacement if there is one. The key that the last rotation retired does not count as new,
  * because a shell may still have it.
  * @param given from the environment; its access key is empty if there is none
  */
-export function chooseKeys(stored: S3Access, given: S3Access, progress?: z.infer<typeof progressShape>) {
+export function chooseKeys(
+  stored: S3Access,
+  given: S3Access,
+  progress?: z.infer<typeof progressShape>,
+): S3Keys {
   const isNew =
     given.accessKey !== "" && ![stored, progress?.old ?? stored].some((known) => isSameKey(given, known));
   return { old: progress?.next === undefined ? stored : progress.old, next: isNew ? given : progress?.next };

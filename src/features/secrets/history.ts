@@ -10,12 +10,24 @@ import {
   readCurrentVersion,
   type RecoverOptions,
   recoverSecrets,
+  type Recovered,
 } from "./recover.ts";
 import { withStoreLock } from "./store-lock.ts";
 import { readSavedVersions, type SavedVersion } from "./versions.ts";
 
+export interface HistoryEntry {
+  readonly id: string;
+  readonly at: string;
+  readonly state: "current" | "saved" | "other origin" | "other cluster" | "unreadable";
+  readonly changed: readonly string[];
+  readonly places: readonly string[];
+}
+
 /** The saved versions of the store, newest first, each with the entries that it changed. */
-export async function listHistory(context: CastleContext, from: string | undefined) {
+export async function listHistory(
+  context: CastleContext,
+  from: string | undefined,
+): Promise<readonly HistoryEntry[]> {
   // The history matters most when the store cannot be read.
   const current = (await readCurrentVersion(context).catch(ignoreFailure)) ?? EMPTY;
   const saved = await readSavedVersions(context, current, from);
@@ -90,7 +102,7 @@ export async function rollBackStore(
   return { store: store.description, changed: entries.length > 0, entries, copies: [], dryRun };
 }
 
-export interface StoreUpdate extends Awaited<ReturnType<typeof recoverSecrets>> {
+export interface StoreUpdate extends Recovered {
   readonly store: string;
   readonly dryRun: boolean;
 }

@@ -39,7 +39,7 @@ export interface RecoverOptions {
   readonly dryRun: boolean;
 }
 
-interface Recovered {
+export interface Recovered {
   /** Also without `entries`, if the file has conflict markers around equal values. */
   readonly changed: boolean;
   readonly entries: readonly string[];
@@ -219,6 +219,14 @@ function assertSameCluster(current: Version, other: Version): void {
 /** A rollback leaves these entries alone: replaced keys, the number of rotation steps, and the recipients. */
 const NOT_ROLLED_BACK = new RegExp(`^(former-|generation$|${RECIPIENTS}$)`);
 
+export interface RollbackPlan {
+  /** The names of the entries that change. */
+  readonly entries: readonly string[];
+  /** Those of them that the earlier version lacks. */
+  readonly cleared: readonly string[];
+  readonly values: SecretValues;
+}
+
 /**
  * The values that give entries the content of an earlier version again. Only reads.
  * @param id "none" is a version without entries, so that a record can be cleared on a computer without a history
@@ -231,7 +239,7 @@ export async function planRollback(
   id: string,
   names: readonly string[],
   from?: string,
-) {
+): Promise<RollbackPlan> {
   const current = await readCurrentVersion(context);
   const saved = id === "none" ? EMPTY : selectVersion(await readSavedVersions(context, current, from), id);
   assertSameCluster(current, saved);

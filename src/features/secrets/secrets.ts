@@ -1,7 +1,7 @@
 import { type ClusterSecret, listCastleSecrets } from "../../clients/kubernetes/castle-secrets.ts";
 import { listOwnRecipients, OWN_KEYS } from "../../clients/secrets/own-keys.ts";
 import { SOPS_KEY, sopsRecipient } from "../../clients/secrets/sops.ts";
-import type { SecretName, SecretStore } from "../../clients/secrets/store.ts";
+import type { SecretName, SecretStore, KeptSecret } from "../../clients/secrets/store.ts";
 import { saveExternalVolumes } from "../../cluster/backup/restore/external-volumes.ts";
 import { withKubernetesApi } from "../../cluster/secrets/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
@@ -17,8 +17,17 @@ import { withStoreLock } from "./store-lock.ts";
 /** Errors of a cluster that is down or not created yet. */
 const UNREACHABLE_CODES = new Set(["lifecycle/not-raised", "kubernetes/unreachable"]);
 
+export interface SecretListing {
+  readonly inCluster: readonly ClusterSecret[];
+  readonly unreachable?: string | undefined;
+  readonly store: string;
+  readonly secrets: readonly KeptSecret[];
+  readonly recipient: string | undefined;
+  readonly own: readonly string[];
+}
+
 /** Lists the entries of the store, and the Secrets that castle created in the cluster. */
-export async function listSecrets(context: CastleContext) {
+export async function listSecrets(context: CastleContext): Promise<SecretListing> {
   const store = openSecretStore(context);
   const secrets = await store.list();
   // An unreachable store only lists the local copy, which may lack the key.
@@ -43,11 +52,16 @@ async function readClusterSecrets(
   }
 }
 
+export interface SyncResult {
+  readonly store: string;
+  readonly written: readonly string[];
+}
+
 /**
  * Writes to the store what only this computer or the cluster has. `written` has the names of those entries.
  * @param drop the name of a value to take out of the queue first
  */
-export async function syncSecrets(context: CastleContext, drop?: string) {
+export async function syncSecrets(context: CastleContext, drop?: string): Promise<SyncResult> {
   await fetchSecrets(context);
   return withStoreLock(context, "secrets sync", async () => {
     if (drop !== undefined) await dropQueued(context, drop);

@@ -22,11 +22,24 @@ const MAX_VALUE_MIB = 8;
 
 type Input = AsyncIterable<string | Buffer> & { readonly isTTY?: boolean };
 
+export interface SetValueResult {
+  readonly castle: string;
+  readonly store: string;
+  readonly name: string;
+  readonly former: string | undefined;
+  readonly pending: boolean;
+}
+
 /**
  * Stores the value of a placeholder. `former` is the name under which the replaced value is kept.
  * @throws CastleError secrets/invalid-value
  */
-export async function setValue(host: HostContext, file: string, name: string, input: Input) {
+export async function setValue(
+  host: HostContext,
+  file: string,
+  name: string,
+  input: Input,
+): Promise<SetValueResult> {
   assertValueName(name);
   const context = { ...host, ...(await readBareSpec(host, file)) };
   const { castle } = context;
@@ -57,7 +70,12 @@ export async function setValue(host: HostContext, file: string, name: string, in
  * Stores a value for a castle.yaml that has just been written. Its backup location is not set up yet, so the store's
  * history starts with the next write.
  */
-export async function storeNewValue(host: HostContext, file: string, name: string, value: Secret) {
+export async function storeNewValue(
+  host: HostContext,
+  file: string,
+  name: string,
+  value: Secret,
+): Promise<void> {
   const context = { ...host, ...(await readBareSpec(host, file)) };
   const store = openSecretStore({ ...context, isTemporary: true });
   await withStoreLock(context, "init", () =>
@@ -65,11 +83,23 @@ export async function storeNewValue(host: HostContext, file: string, name: strin
   );
 }
 
+export interface GetValueResult {
+  readonly castle: string;
+  readonly store: string;
+  readonly name: string;
+  readonly file: string;
+}
+
 /**
  * Writes the value of a placeholder to a new file that only the user can read.
  * @throws CastleError secrets/no-value, secrets/invalid-value
  */
-export async function getValue(host: HostContext, file: string, name: string, destination: string) {
+export async function getValue(
+  host: HostContext,
+  file: string,
+  name: string,
+  destination: string,
+): Promise<GetValueResult> {
   assertValueName(name);
   const context = { ...host, ...(await readBareSpec(host, file)) };
   const store = openSecretStore(context);

@@ -79,8 +79,19 @@ function formatNote(result: string | void, events: readonly StepEvent[]): { read
   return detail === "" ? {} : { detail };
 }
 
+export interface SelfTestResult {
+  readonly castle: string;
+  readonly steps: readonly ReportStep[];
+  readonly error: CastleError | undefined;
+  readonly report: string | undefined;
+}
+
 /** `castle selftest`. Of the real cluster, it reads only castle.yaml. @throws CastleError before it has changed anything */
-export async function runSelfTest(host: HostContext, request: SelfTestRequest, runCommand: RunCommand) {
+export async function runSelfTest(
+  host: HostContext,
+  request: SelfTestRequest,
+  runCommand: RunCommand,
+): Promise<SelfTestResult> {
   const real = await readBareSpec(host, request.file);
   const file = request.report === undefined ? undefined : await approveReportFile(host, request.report);
   const folder = join((await castleHome(real.folder, real.castle.name)).folder, "selftest");

@@ -36,7 +36,7 @@ export async function compareFiles(
   context: CastleContext,
   written: readonly string[],
   createsClaims = false,
-) {
+): Promise<string> {
   const found = await runOnVolumes(context, LIST, createsClaims);
   const differing = [...written, ...found].filter((line) => written.includes(line) !== found.includes(line));
   const names = new Set(differing.map((line) => line.replace(/^.*?\/volumes\//, "")));

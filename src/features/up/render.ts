@@ -35,11 +35,16 @@ import { interruptible } from "../../support/interruptible.ts";
 import { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 
+export interface RenderResult {
+  readonly folder: string;
+  readonly files: readonly string[];
+}
+
 /**
  * Writes the input of `castle up` for Terraform, Talos, and Flux to a folder.
  * @throws CastleError lab/not-running: the endpoint of a lab changes with each start
  */
-export async function render(context: CastleContext, to: string) {
+export async function render(context: CastleContext, to: string): Promise<RenderResult> {
   const { castle, cwd, signal } = context;
   const infrastructure = await findRenderInfrastructure(context);
   await assertConfigsValid(context);

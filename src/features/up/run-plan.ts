@@ -28,9 +28,9 @@ import type { Castle } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
 import { assertValuesSet } from "../../spec/locked-files.ts";
 import { notes } from "../../spec/notes.ts";
-import { warnings } from "../../spec/warnings.ts";
+import { warnings, type SpecWarning } from "../../spec/warnings.ts";
 import type { ChangeFlags } from "../../cluster/change/change.ts";
-import type { Effect } from "../../cluster/infrastructure/effects.ts";
+import type { Effect, ShownPlan } from "../../cluster/infrastructure/effects.ts";
 
 export interface PlanRequest extends Pick<ChangeFlags, "ignoreBudgets"> {
   readonly installTools: boolean;
@@ -40,11 +40,27 @@ export interface PlanRequest extends Pick<ChangeFlags, "ignoreBudgets"> {
 
 const RECONCILE = { kind: "reconcile" } as const;
 
+export interface PlanResult {
+  /** The spec that was compared. */
+  readonly castle: Castle;
+  readonly plan: CastlePlan;
+  readonly labMissing: boolean;
+  readonly differs: boolean;
+  /** The effects on claims. */
+  readonly volumes: readonly Effect[];
+  /** The changes of the values that patches refer to. */
+  readonly values: ShownPlan;
+  readonly warnings: readonly SpecWarning[];
+  readonly notes: readonly string[];
+  /** What a lab only simulates. */
+  readonly standIns: readonly string[];
+}
+
 /** `castle plan` and `castle up --dry-run`. */
 export async function runPlan(
   context: CastleContext,
   { installTools, ignoreBudgets, dryRun = false }: PlanRequest,
-) {
+): Promise<PlanResult> {
   const { castle, report } = context;
   // `castle plan` only reads, so it needs no consent to an untested release. A dry run refuses as `castle up` does.
   const effects = dryRun ? [RECONCILE] : [];
@@ -64,18 +80,14 @@ export async function runPlan(
     await (await openVersionGuard(context, opened))(effects);
     const values = { ...(await reviewValues(context, opened, [RECONCILE])), refusals: [] };
     const finish = (planned: Castle, plan: CastlePlan, volumes: readonly Effect[] = []) => ({
-      /** The spec that was compared. */
       castle: planned,
       plan,
       labMissing: opened === undefined,
       differs: opened === undefined || volumes.length > 0 || hasChanges(plan),
-      /** The effects on claims. */
       volumes,
-      /** The changes of the values that patches refer to. */
       values,
       warnings: [...warnings(planned), ...unchecked],
       notes: [...(plan.machines.notes ?? []), ...notes(planned)],
-      /** What a lab only simulates. */
       standIns: lab === undefined ? [] : listLabDifferences(planned),
     });
     if (opened === undefined) {

@@ -19,13 +19,16 @@ import {
 import { takeBackup } from "../../cluster/backup/take/take-backup.ts";
 import type { BackupTools } from "./options.ts";
 import type { BackupSummary } from "./documents.ts";
+import type { BackupVolumes } from "../../cluster/backup/files/contents.ts";
+import type { Secret } from "../../support/secret.ts";
+import type { BackupStorage } from "../../clients/storage/storage.ts";
 
 /** Creates and verifies the pre-upgrade backup. `summarize` describes it, or in a dry run predicts it. */
 export function createBackupTools(
   context: CastleContext,
   { noVerify, timeout }: { readonly noVerify: boolean; readonly timeout?: number | undefined },
 ): BackupTools & { summarize(castle: Castle, dryRun: boolean): Promise<BackupSummary | undefined> } {
-  let taken: Awaited<ReturnType<typeof takeCompleteBackup>> | undefined;
+  let taken: CompleteBackup | undefined;
   let summary: BackupSummary | undefined;
   const skipped = noVerify ? "--no-verify" : undefined;
   return {
@@ -63,8 +66,15 @@ export function createBackupTools(
   };
 }
 
+export interface CompleteBackup {
+  readonly storage: BackupStorage;
+  readonly name: string;
+  readonly fileKey: Secret | undefined;
+  readonly volumes: BackupVolumes | undefined;
+}
+
 /** @throws CastleError lifecycle/upgrade-blocked if a volume could not be read */
-export async function takeCompleteBackup(context: CastleContext, run: CastleRun) {
+export async function takeCompleteBackup(context: CastleContext, run: CastleRun): Promise<CompleteBackup> {
   const { storage, name, fileKey, volumes } = await takeBackup(context, {}, run);
   if (volumes === undefined || volumes.missing.length === 0) return { storage, name, fileKey, volumes };
   throw new CastleError("lifecycle/upgrade-blocked", {

@@ -35,7 +35,10 @@ const LEADER_ELECTED: readonly Component[] = ["kube-controller-manager", "kube-s
  * that already run the version, or a newer minor version after an interruption, are skipped.
  * @param nodes control planes first
  */
-export function orderComponents(nodes: readonly RunningNode[], isDue: (version: string) => boolean) {
+export function orderComponents(
+  nodes: readonly RunningNode[],
+  isDue: (version: string) => boolean,
+): readonly ComponentUpgrade[] {
   const groups: readonly (readonly Component[])[] = [["kube-apiserver"], LEADER_ELECTED, ["kubelet"]];
   return groups.flatMap((group) =>
     nodes.flatMap(({ name, components }) =>

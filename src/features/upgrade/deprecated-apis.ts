@@ -13,10 +13,21 @@ import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { withDirectApi } from "../../cluster/infrastructure/direct-api.ts";
 
 /** A version of a kind that was requested, and that a newer Kubernetes no longer serves. */
-export type RemovedApi = ReturnType<typeof parseRequestedApis>[number];
+export interface RemovedApi {
+  /** For example batch/v1beta1. */
+  readonly apiVersion: string;
+  /** Plural, as in the path: cronjobs. */
+  readonly resource: string;
+  /** The first minor version without it. */
+  readonly minor: number;
+}
 
 /** The usage that one API server has recorded. */
-type RequestedApi = Awaited<ReturnType<typeof queryApiServer>>[number];
+interface RequestedApi extends RemovedApi {
+  readonly node: CastleNode;
+  /** For display: "helm (blog/web)", "kubectl/v1.34.4". */
+  readonly users: readonly string[];
+}
 
 /**
  * The API versions that are still in use and are removed in or before this minor version. Every API server counts only
@@ -45,7 +56,11 @@ export async function findRemovedApis(
   ];
 }
 
-async function queryApiServer(run: Parameters<typeof findRemovedApis>[0], node: CastleNode, minor: number) {
+async function queryApiServer(
+  run: Parameters<typeof findRemovedApis>[0],
+  node: CastleNode,
+  minor: number,
+): Promise<readonly RequestedApi[]> {
   const { signal } = run;
   return withDirectApi(run, [node], async (api) => {
     const path = "/metrics";
@@ -59,7 +74,6 @@ async function queryApiServer(run: Parameters<typeof findRemovedApis>[0], node: 
         ...one,
         node,
         // Through the server that counts this version already: listing its objects is a request for it too.
-        /** For display: "helm (blog/web)", "kubectl/v1.34.4". */
         users: [...(await listWriters(api, one, signal)), ...findUserAgents(log, one)],
       })),
     );
@@ -71,7 +85,7 @@ async function queryApiServer(run: Parameters<typeof findRemovedApis>[0], node: 
  * apiserver_requested_deprecated_apis{group="batch",removed_release="1.25",resource="cronjobs",subresource="",version="v1beta1"} 1
  * @param to the newest minor version that counts
  */
-export function parseRequestedApis(metrics: string, to: number) {
+export function parseRequestedApis(metrics: string, to: number): readonly RemovedApi[] {
   return [...metrics.matchAll(/^apiserver_requested_deprecated_apis\{([^}]*)\} [1-9]/gm)].flatMap(
     ([, text = ""]) => {
       const labels = new Map([...text.matchAll(/(\w+)="([^"]*)"/g)].map(([, key, value]) => [key, value]));
@@ -80,11 +94,8 @@ export function parseRequestedApis(metrics: string, to: number) {
       const group = labels.get("group") ?? "";
       const version = labels.get("version") ?? "";
       return {
-        /** For example batch/v1beta1. */
         apiVersion: group === "" ? version : `${group}/${version}`,
-        /** Plural, as in the path: cronjobs. */
         resource: labels.get("resource") ?? "",
-        /** The first minor version without it. */
         minor: removed,
       };
     },

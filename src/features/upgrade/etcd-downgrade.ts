@@ -9,13 +9,24 @@ import { controlPlanes } from "../../spec/control-planes.ts";
 import { poll } from "../../support/poll.ts";
 import { isOlder, parseVersion } from "../../support/version.ts";
 import { etcdCancelDowngrade, etcdEnableDowngrade, etcdValidateDowngrade } from "../../clients/talos/etcd.ts";
+import type { CastleNode } from "../../spec/castle.ts";
 
 /*
  * Seconds after its last member starts a new minor version, etcd converts its data, and the previous version refuses to
  * open it. Only the running new version can convert it back, and only while every member takes part.
  */
 
-export type EtcdDowngrade = NonNullable<Awaited<ReturnType<typeof planEtcdDowngrade>>>;
+export interface EtcdDowngrade {
+  /** Minor versions of etcd. */
+  readonly from: string;
+  readonly to: string;
+  /** The control plane that gets the calls. */
+  readonly node: CastleNode;
+  /** The control planes whose etcd does not respond. */
+  readonly unreachable: readonly string[];
+  /** Whether a member that responds has data that the older version refuses. */
+  readonly isConverted: boolean;
+}
 
 /** A node's return to an earlier version of Talos. */
 interface Rollback {
@@ -29,7 +40,7 @@ export async function planEtcdDowngrade(
   run: MembershipRun,
   clients: NodeClients,
   rollbacks: readonly Rollback[],
-) {
+): Promise<EtcdDowngrade | undefined> {
   for (const node of controlPlanes(run.castle)) {
     const rollback = rollbacks.find(({ name }) => name === node.name);
     const change = rollback && findEtcdChange(rollback.to, rollback.from);
@@ -39,14 +50,10 @@ export async function planEtcdDowngrade(
     // One member with the older version keeps the data of all members at that version.
     if (members.some(({ version }) => isOlder(version, from))) return undefined;
     return {
-      /** Minor versions of etcd. */
       from,
       to,
-      /** The control plane that gets the calls. */
       node,
-      /** The control planes whose etcd does not respond. */
       unreachable,
-      /** Whether a member that responds has data that the older version refuses. */
       isConverted: members.some(({ storage }) => !isOlder(storage, from)),
     };
   }

@@ -4,7 +4,18 @@ import { list } from "../../clients/kubernetes/model/read.ts";
 import { patchNode } from "../../cluster/node/drain/cordon.ts";
 
 /** The Talos that a node keeps in its other slot. Earlier versions of castle recorded only `before` and `after`. */
-export type PreviousSystem = Awaited<ReturnType<typeof listPreviousSystems>>[number];
+export interface PreviousSystem {
+  readonly node: string;
+  readonly before: string;
+  readonly after: string;
+  /** The schematic before the installation. */
+  readonly schematic: string | undefined;
+  /** The digest of the schematics in castle.yaml. With `after`, it identifies the step. */
+  readonly wanted: string | undefined;
+  readonly hadGuestAgent: boolean;
+  /** The boot in which the installation began. */
+  readonly bootId: string | undefined;
+}
 
 /** Set on each node that the last Talos step changed. A replaced node has none. */
 const ANNOTATIONS = {
@@ -16,7 +27,10 @@ const ANNOTATIONS = {
   bootId: "castle.dev/install-boot-id",
 } as const;
 
-export async function listPreviousSystems(api: KubernetesApi, signal: AbortSignal) {
+export async function listPreviousSystems(
+  api: KubernetesApi,
+  signal: AbortSignal,
+): Promise<readonly PreviousSystem[]> {
   return (await list(api, Nodes, { signal })).flatMap(({ metadata: { name, annotations } }) => {
     const read = (field: keyof typeof ANNOTATIONS) => annotations[ANNOTATIONS[field]];
     const [before, after] = [read("before"), read("after")];
@@ -25,12 +39,9 @@ export async function listPreviousSystems(api: KubernetesApi, signal: AbortSigna
       node: name,
       before,
       after,
-      /** The schematic before the installation. */
       schematic: read("schematic"),
-      /** The digest of the schematics in castle.yaml. With `after`, it identifies the step. */
       wanted: read("wanted"),
       hadGuestAgent: read("hadGuestAgent") === "true",
-      /** The boot in which the installation began. */
       bootId: read("bootId"),
     };
   });

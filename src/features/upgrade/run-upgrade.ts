@@ -1,4 +1,4 @@
-import type { ChangeFlags } from "../../cluster/change/change.ts";
+import type { ChangeFlags, ChangeOutcome } from "../../cluster/change/change.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { assertLabVersions } from "../../cluster/hypervisor/lab.ts";
 import { assertConfigsValid } from "../../cluster/config/validate-configs.ts";
@@ -8,21 +8,30 @@ import { withVersions } from "../../spec/versions.ts";
 import { runChange } from "../../cluster/change/run-change.ts";
 import { createBackupTools } from "./backup.ts";
 import type { UpgradeOptions } from "./options.ts";
-import { reviewUpgrade } from "./review.ts";
+import { reviewUpgrade, type UpgradeReview } from "./review.ts";
 import { createUpgradeTools } from "./tools.ts";
-import { reviewUndo, undoUpgrade } from "./undo-upgrade.ts";
+import { reviewUndo, undoUpgrade, type UndoReview } from "./undo-upgrade.ts";
 import { upgradeCastle } from "./upgrade.ts";
 import { assertVersionsAllowed } from "../../cluster/change/version-guard.ts";
 import { requireInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { homeOf } from "../../cluster/infrastructure/home.ts";
 import { requestPause } from "./pause.ts";
+import type { BackupSummary, UndoneNode } from "./documents.ts";
+import type { UpgradePlan } from "./plan.ts";
 
 export interface UpgradeRequest extends ChangeFlags, Omit<UpgradeOptions, "tools"> {
   readonly noVerify: boolean;
 }
 
-export type UpgradeOutcome = Awaited<ReturnType<typeof runUpgrade>>;
+export interface UpgradeOutcome {
+  readonly review: UpgradeReview;
+  /** Undefined after the dry run of a cluster that cannot be read before its repairs. */
+  readonly plan: UpgradePlan | undefined;
+  /** Undefined if none is taken. */
+  readonly backup: BackupSummary | undefined;
+  readonly milliseconds: number;
+}
 
 const CHANGE = { verb: "upgrade", effects: [{ kind: "upgrade" }] } as const;
 
@@ -30,7 +39,11 @@ const CHANGE = { verb: "upgrade", effects: [{ kind: "upgrade" }] } as const;
  * `castle upgrade`. A dry run returns its obstacles instead of throwing them.
  * @param waits whether the checks wait for a cluster that is still recovering
  */
-export async function runUpgrade(context: CastleContext, request: UpgradeRequest, waits = !request.dryRun) {
+export async function runUpgrade(
+  context: CastleContext,
+  request: UpgradeRequest,
+  waits = !request.dryRun,
+): Promise<UpgradeOutcome> {
   const { castle } = context;
   await requireInfrastructure(context);
   const start = performance.now();
@@ -63,16 +76,17 @@ export async function runUpgrade(context: CastleContext, request: UpgradeRequest
       : await backups.summarize(withVersions(castle, plan.running), result === undefined);
   return {
     review,
-    /** Undefined after the dry run of a cluster that cannot be read before its repairs. */
     plan,
-    /** Undefined if none is taken. */
     backup,
     milliseconds: Math.round(performance.now() - start),
   };
 }
 
 /** `castle upgrade --undo`. @throws CastleError command/usage, lifecycle/upgrade-order */
-export async function runUpgradeUndo(context: CastleContext, request: UpgradeRequest) {
+export async function runUpgradeUndo(
+  context: CastleContext,
+  request: UpgradeRequest,
+): Promise<ChangeOutcome<UndoReview, readonly UndoneNode[]>> {
   await requireInfrastructure(context);
   const { wanted, until, surge, surgePool } = request;
   if (

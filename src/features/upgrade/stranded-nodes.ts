@@ -15,12 +15,20 @@ import { renderInstallers } from "./rendered-images.ts";
 import { waitForSystem } from "./restart-node.ts";
 
 /** A control plane that went back to an older Talos without a downgrade of etcd, which now refuses its data. */
-export type StrandedNode = Awaited<ReturnType<typeof findStrandedNodes>>[number];
+export interface StrandedNode {
+  readonly node: CastleNode;
+  readonly talos: string;
+  /** In etcd's own words. */
+  readonly reason: string;
+}
 
 const RESPONSE_TIMEOUT_MS = 5_000;
 
 /** Asks only Talos, and changes nothing. */
-export async function findStrandedNodes({ castle, signal }: MembershipRun, clients: NodeClients) {
+export async function findStrandedNodes(
+  { castle, signal }: MembershipRun,
+  clients: NodeClients,
+): Promise<readonly StrandedNode[]> {
   const settings = { signal, deadline: RESPONSE_TIMEOUT_MS };
   const examine = async (node: CastleNode) => {
     if ((await readMemberStatus(clients, node, signal)) !== undefined) return undefined;
@@ -30,7 +38,6 @@ export async function findStrandedNodes({ castle, signal }: MembershipRun, clien
     return {
       node,
       talos: (await getVersion(client, settings)).talos,
-      /** In etcd's own words. */
       reason: crash.message,
     };
   };

@@ -1,4 +1,3 @@
-import type { BuildSystem } from "./lab-installer.ts";
 import { type Versions, withVersions } from "../../spec/versions.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { assertLabVersions } from "../../cluster/hypervisor/lab.ts";
@@ -23,6 +22,7 @@ import type { CastleNode } from "../../spec/castle.ts";
 import { requireApi, withApiRetry, withClusterAccess } from "../../cluster/infrastructure/cluster-access.ts";
 import { listLostVolumes } from "../../cluster/volumes/locations.ts";
 import type { UpgradeTools } from "./options.ts";
+import type { OperationRequest } from "../../lab/daemon/control-protocol.ts";
 
 export function createUpgradeTools(context: CastleContext, backups: UpgradeTools["backups"]): UpgradeTools {
   return {
@@ -88,7 +88,7 @@ async function withPlatform(context: CastleContext, run: CastleRun, overwrite: s
  * Returns the lab's node system and images for these versions. Missing parts are built first, as by `castle up`.
  * @throws CastleError lab/version, parts/…
  */
-async function buildSystem(context: CastleContext, versions: Versions): ReturnType<BuildSystem> {
+async function buildSystem(context: CastleContext, versions: Versions): Promise<OperationRequest<"system">> {
   const wanted = withVersions(context.castle, versions);
   assertLabVersions(wanted);
   await ensureCastleParts({ ...context, castle: wanted }, false);

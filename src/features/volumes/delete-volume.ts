@@ -33,8 +33,19 @@ export interface DeleteOptions extends ChangeFlags {
   readonly node?: string;
 }
 
+export interface PlannedDeletion extends Deletion {
+  readonly claim: string;
+  readonly bytes: number;
+  /** Completes "This will delete …". */
+  readonly what: string;
+}
+
 /** Deletes a volume, or one copy of it, and returns the plan. @throws CastleError as `planDeletion` */
-export async function deleteVolume(context: CastleContext, name: string, options: DeleteOptions) {
+export async function deleteVolume(
+  context: CastleContext,
+  name: string,
+  options: DeleteOptions,
+): Promise<PlannedDeletion> {
   const node = options.node && resolveNodeName(context.castle, options.node);
   const { plan } = await changeVolumes(context, options, {
     verb: "volumes delete",

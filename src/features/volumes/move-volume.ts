@@ -44,8 +44,26 @@ export interface MoveOptions extends ChangeFlags {
   readonly to: string;
 }
 
+export interface PlannedMove {
+  readonly planned: Move;
+  readonly claim: string;
+  readonly bytes: number;
+  readonly from: string;
+  readonly to: string;
+  /** Those that stop during the move. */
+  readonly pods: readonly string[];
+  /** Completes "This will …". */
+  readonly route: string;
+  /** Undefined if no pod stops. */
+  readonly question: string | undefined;
+}
+
 /** Moves a volume to another node, and returns the plan. @throws CastleError as `planMove` */
-export async function moveVolume(context: CastleContext, name: string, options: MoveOptions) {
+export async function moveVolume(
+  context: CastleContext,
+  name: string,
+  options: MoveOptions,
+): Promise<PlannedMove> {
   const to = resolveNodeName(context.castle, options.to);
   const { plan } = await changeVolumes(context, options, {
     verb: "volumes move",

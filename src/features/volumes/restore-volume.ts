@@ -24,7 +24,12 @@ import { known } from "../../spec/known.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { formatBytes } from "../../support/format.ts";
 import { changeVolumes } from "./change-volumes.ts";
-import { checkSources, findClaimBackup } from "../../cluster/backup/restore/find-claim-backup.ts";
+import {
+  checkSources,
+  findClaimBackup,
+  type ClaimBackup,
+} from "../../cluster/backup/restore/find-claim-backup.ts";
+import type { Copy } from "../../cluster/backup/volumes/claims/volume-content.ts";
 
 export interface VolumeRestoreOptions extends Pick<ClaimRequest, "as" | "class"> {
   readonly dryRun: boolean;
@@ -35,10 +40,24 @@ export interface VolumeRestoreOptions extends Pick<ClaimRequest, "as" | "class">
   readonly from?: string;
 }
 
+export interface RestoredVolume {
+  readonly claim: string;
+  readonly node: string;
+  readonly replaced: boolean;
+  readonly pods: readonly string[];
+  readonly state: string;
+  readonly what: string;
+  readonly source: Copy;
+}
+
 /** Restores one volume from a backup, and returns the plan. @throws CastleError volume/…, backup/… */
-export async function restoreVolume(context: CastleContext, name: string, options: VolumeRestoreOptions) {
+export async function restoreVolume(
+  context: CastleContext,
+  name: string,
+  options: VolumeRestoreOptions,
+): Promise<RestoredVolume> {
   const { from, backup: wanted, dryRun, yes, ...target } = options;
-  let opening: ReturnType<typeof findClaimBackup> | undefined;
+  let opening: Promise<ClaimBackup> | undefined;
   let written: string | undefined;
   const { plan } = await changeVolumes(
     context,
@@ -88,8 +107,18 @@ export async function restoreVolume(context: CastleContext, name: string, option
   return { claim, node: written ?? plan.node, replaced, pods, state, what, source };
 }
 
+export interface CanceledRestore {
+  readonly claim: string;
+  readonly canceled: boolean;
+  readonly mayBeReplaced: boolean;
+}
+
 /** Ends an unfinished restore without writing the backup, and returns the plan. */
-export async function cancelVolumeRestore(context: CastleContext, name: string, flags: ChangeFlags) {
+export async function cancelVolumeRestore(
+  context: CastleContext,
+  name: string,
+  flags: ChangeFlags,
+): Promise<CanceledRestore> {
   const { plan } = await changeVolumes(context, flags, {
     verb: "volumes restore",
     isForAnyClass: true,

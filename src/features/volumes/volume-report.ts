@@ -17,7 +17,7 @@ import type { CastleContext } from "../../cluster/context/context.ts";
 import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { inspectVolumes } from "../../cluster/backup/volumes/inspect-volumes.ts";
 import { SELECTION_HINT } from "../../cluster/volumes/claim-text.ts";
-import { listHostFolders } from "../../cluster/volumes/host-folders.ts";
+import { listHostFolders, type NodeFolder } from "../../cluster/volumes/host-folders.ts";
 import { isSameClaim } from "../../cluster/volumes/names.ts";
 import { formatClaim, STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
 import type { VolumeSelection } from "../../spec/castle.ts";
@@ -37,11 +37,23 @@ interface Sources {
 
 const FORMER_FOLDER = "the claim now has a volume of another class, and backups now copy only that";
 
+export interface VolumeReport {
+  readonly volumes: readonly VolumeRow[];
+  readonly hostFolders: readonly (NodeFolder & { readonly excluded: boolean; readonly workload: string })[];
+  readonly disks: readonly {
+    readonly node: string;
+    readonly sizeBytes: number;
+    readonly freeBytes: number;
+  }[];
+  readonly warnings: readonly Warning[];
+  readonly hasFindings: boolean;
+}
+
 /**
  * Lists the claims of every storage class, and the data that has no claim, each with its state in the backups.
  * `hasFindings` is set if a volume needs repair, or its database's backup may be corrupt; a claim without a backup only gets a warning.
  */
-export async function reportVolumes(context: CastleContext) {
+export async function reportVolumes(context: CastleContext): Promise<VolumeReport> {
   const selection = context.castle.backup.volumes;
   const [{ overview, surveyed, folders }, stored] = await Promise.all([
     inspectVolumes(context, async ({ api, signal }, read) => ({

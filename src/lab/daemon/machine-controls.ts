@@ -10,10 +10,27 @@ import type { LabMachine } from "./control-protocol.ts";
 /** Milliseconds. */
 const SHUTDOWN_TIMEOUT_MS = 60_000;
 
-export type MachineControls = ReturnType<typeof createMachineControls>;
+export interface MachineControls {
+  /** Simulates a power outage. Machines that were running start again when the lab comes back. */
+  readonly cutAllPower: () => Promise<void>;
+  readonly machines: () => Promise<LabMachine[]>;
+  readonly powerOn: (vmid: number) => Promise<void>;
+  /** Shuts a machine down, and forces it off after a minute. */
+  readonly shutDown: (vmid: number) => Promise<void>;
+  /** Shuts a machine down like `shutDown`, and starts it again. */
+  readonly restart: (vmid: number) => Promise<void>;
+  /** Installs a Talos next to the one that the machine runs; its next start boots it. */
+  readonly install: (vmid: number, talos: string, guestAgent: boolean) => Promise<void>;
+  /** Restarts a machine with its previous Talos version. @returns that version */
+  readonly rollBack: (vmid: number) => Promise<string>;
+  /** Forces a machine off. */
+  readonly powerOff: (vmid: number) => Promise<void>;
+  /** Disconnects or reconnects all interfaces of a running machine. A restart also reconnects them. */
+  readonly setLink: (vmid: number, up: boolean) => Promise<void>;
+}
 
 /** Physical actions that no API offers: pressing power buttons and pulling cables. */
-export function createMachineControls({ file, power }: Datacenter, driver: MachineDriver) {
+export function createMachineControls({ file, power }: Datacenter, driver: MachineDriver): MachineControls {
   const find = (vmid: number): VmRecord => {
     const vm = file.state.vms.get(vmid);
     if (vm !== undefined) return vm;
@@ -26,7 +43,6 @@ export function createMachineControls({ file, power }: Datacenter, driver: Machi
     else await power.start(vm);
   };
   return {
-    /** Simulates a power outage. Machines that were running start again when the lab comes back. */
     cutAllPower: async () => {
       await Promise.all([...file.state.vms.keys()].map((vmid) => driver.powerOff(vmid)));
     },
@@ -47,11 +63,8 @@ export function createMachineControls({ file, power }: Datacenter, driver: Machi
       enqueue(vmid, async (vm) => {
         if (!(await power.isOn(vmid))) await power.start(vm);
       }),
-    /** Shuts a machine down, and forces it off after a minute. */
     shutDown: (vmid: number) => enqueue(vmid, (vm) => power.shutdown(vm, SHUTDOWN_TIMEOUT_MS, true)),
-    /** Shuts a machine down like `shutDown`, and starts it again. */
     restart: (vmid: number) => enqueue(vmid, restart),
-    /** Installs a Talos next to the one that the machine runs; its next start boots it. */
     install: (vmid: number, talos: string, guestAgent: boolean) =>
       enqueue(vmid, async (vm) => {
         if (await power.isOn(vmid)) return power.slots.install(vm, talos, guestAgent);
@@ -60,16 +73,13 @@ export function createMachineControls({ file, power }: Datacenter, driver: Machi
           hint: `castle lab power on ${vmName(vm)}`,
         });
       }),
-    /** Restarts a machine with its previous Talos version. @returns that version */
     rollBack: (vmid: number) =>
       enqueue(vmid, async (vm) => {
         const version = await power.slots.flip(vm);
         await restart(vm);
         return version;
       }),
-    /** Forces a machine off. */
     powerOff: (vmid: number) => enqueue(vmid, (vm) => power.stop(vm)),
-    /** Disconnects or reconnects all interfaces of a running machine. A restart also reconnects them. */
     setLink: async (vmid: number, up: boolean) => {
       const vm = find(vmid);
       if (up && !linkUp(vm)) {

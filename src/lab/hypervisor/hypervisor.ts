@@ -34,14 +34,28 @@ export interface HypervisorOptions {
   readonly log?: (line: string) => void;
 }
 
-export type Hypervisor = Awaited<ReturnType<typeof startHypervisor>>;
+export interface Hypervisor {
+  /** https://127.0.0.1:PORT */
+  readonly endpoint: string;
+  /** PEM of the self-signed certificate. */
+  readonly certificate: string;
+  /** The API's own data, for callers in the same process that need more than the API offers. */
+  readonly datacenter: Datacenter;
+  /**
+   * Starts the machines that were on when the last daemon ended and are off now.
+   * @returns those that could not be started: VM ID and reason.
+   */
+  readonly resume: () => Promise<ReadonlyMap<number, string>>;
+  /** Stops the server once running tasks finish. Machines keep running. */
+  readonly close: () => Promise<void>;
+}
 
 /**
  * Starts a server that implements the Proxmox VE API. Incomplete work of a killed predecessor is cleaned up before the
  * first request is served.
  * @throws CastleError hypervisor/port-taken, hypervisor/state-damaged
  */
-export async function startHypervisor(options: HypervisorOptions) {
+export async function startHypervisor(options: HypervisorOptions): Promise<Hypervisor> {
   const { settings, stateFolder, driver, log = () => undefined } = options;
   const { key, certificate, fingerprint } = await serverCertificate(stateFolder);
   const file = await StateFile.open(join(stateFolder, "hypervisor.json"));
@@ -90,18 +104,10 @@ export async function startHypervisor(options: HypervisorOptions) {
   });
 
   return {
-    /** https://127.0.0.1:PORT */
     endpoint: `https://${LOOPBACK}:${port}`,
-    /** PEM of the self-signed certificate. */
     certificate,
-    /** The API's own data, for callers in the same process that need more than the API offers. */
     datacenter,
-    /**
-     * Starts the machines that were on when the last daemon ended and are off now.
-     * @returns those that could not be started: VM ID and reason.
-     */
     resume: () => power.resume(),
-    /** Stops the server once running tasks finish. Machines keep running. */
     close: async () => {
       statistics.close();
       const closed = new Promise<void>((resolve) => server.close(() => resolve()));

@@ -13,13 +13,13 @@ export class ApiError extends Error {
   }
 }
 
-export const badRequest = (message: string) => new ApiError(400, "BadRequest", message);
-export const unauthorized = (message: string) => new ApiError(401, "UnauthorizedError", message);
-export const invalidToken = (message: string) => new ApiError(403, "TokenError", message);
-export const forbidden = (action: string, subject: string) =>
+export const badRequest = (message: string): ApiError => new ApiError(400, "BadRequest", message);
+export const unauthorized = (message: string): ApiError => new ApiError(401, "UnauthorizedError", message);
+export const invalidToken = (message: string): ApiError => new ApiError(403, "TokenError", message);
+export const forbidden = (action: string, subject: string): ApiError =>
   new ApiError(403, "PermissionDenied", `You are not allowed to ${action} on ${subject}`);
-export const notFound = (message: string) => new ApiError(404, "NotFound", message);
-export const databaseError = () => new ApiError(500, "DatabaseError", "Something went wrong");
+export const notFound = (message: string): ApiError => new ApiError(404, "NotFound", message);
+export const databaseError = (): ApiError => new ApiError(500, "DatabaseError", "Something went wrong");
 
 export function rateLimitExceeded(seconds: number): ApiError {
   return new ApiError(

@@ -10,6 +10,13 @@ export interface InfisicalIdentity {
   readonly clientSecret: string;
 }
 
+export interface AccessToken {
+  readonly accessToken: string;
+  readonly expiresIn: number;
+  readonly accessTokenMaxTTL: number;
+  readonly tokenType: string;
+}
+
 /** Authentication: logins with their lockout, tokens with their expiry, and the rate limit. */
 export class Authenticator {
   readonly #identity: InfisicalIdentity;
@@ -23,7 +30,10 @@ export class Authenticator {
   }
 
   /** @throws ApiError */
-  login(given: { readonly clientId: string; readonly clientSecret: string }, settings: InfisicalSettings) {
+  login(
+    given: { readonly clientId: string; readonly clientSecret: string },
+    settings: InfisicalSettings,
+  ): AccessToken {
     const { clientId, clientSecret } = this.#identity;
     if (!isSame(given.clientId, clientId)) throw unauthorized("Invalid credentials");
     const now = Date.now();

@@ -20,7 +20,12 @@ export interface InfisicalOptions {
   readonly port: number;
 }
 
-export type InfisicalServer = Awaited<ReturnType<typeof serveInfisical>>;
+export interface InfisicalServer extends InfisicalIdentity {
+  /** Read on each request, so changes take effect immediately. */
+  readonly settings: string;
+  readonly url: string;
+  readonly close: () => Promise<void>;
+}
 
 const identityShape = z.object({ project: z.string(), clientId: z.string(), clientSecret: z.string() });
 
@@ -28,7 +33,7 @@ const identityShape = z.object({ project: z.string(), clientId: z.string(), clie
  * A simulated Infisical on loopback, for labs and tests. It is independent of any lab, because its data must outlive
  * the cluster, like that of a real Infisical.
  */
-export async function serveInfisical({ folder, port }: InfisicalOptions) {
+export async function serveInfisical({ folder, port }: InfisicalOptions): Promise<InfisicalServer> {
   const [vault, identity] = await Promise.all([
     Vault.open(join(folder, "vault.json")),
     ensureIdentity(join(folder, "identity.json")),
@@ -39,7 +44,6 @@ export async function serveInfisical({ folder, port }: InfisicalOptions) {
   const bound = await listenOnLoopback(server, port);
   return {
     ...identity,
-    /** Read on each request, so changes take effect immediately. */
     settings,
     url: `http://127.0.0.1:${bound}`,
     close: async () => {

@@ -5,8 +5,19 @@ const PACKET_BYTES = 48;
 /** From 1900, when NTP's time begins, to 1970. */
 const EPOCH_SECONDS = 2_208_988_800;
 
+export interface TimeServer {
+  readonly port: number;
+  readonly close: () => Promise<void>;
+}
+
 /** Serves this machine's time by SNTP (RFC 4330). A virtual machine has its own clock, which Talos has to set. */
-export async function serveTime({ host, port }: { readonly host: string; readonly port: number }) {
+export async function serveTime({
+  host,
+  port,
+}: {
+  readonly host: string;
+  readonly port: number;
+}): Promise<TimeServer> {
   const socket = createSocket("udp4", (request, client) => {
     if (request.length < PACKET_BYTES) return;
     const response = Buffer.alloc(PACKET_BYTES);

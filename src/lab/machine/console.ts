@@ -1,5 +1,5 @@
 import { statSync } from "node:fs";
-import { copyFile, open, readFile, truncate } from "node:fs/promises";
+import { copyFile, open, readFile, truncate, type FileHandle } from "node:fs/promises";
 import { tryCall } from "../../support/try-call.ts";
 
 /** The size at which a console is rotated. A machine keeps at most twice this much. */
@@ -16,7 +16,7 @@ export function rotatedConsolePath(path: string): string {
  * Opens the console and writes the boot marker. Append mode is required because rotation truncates the file while the
  * machine writes to it.
  */
-export async function openConsole(path: string) {
+export async function openConsole(path: string): Promise<FileHandle> {
   const file = await open(path, "a", 0o600);
   await file.writeFile(`${BOOT_MARKER} ${new Date().toISOString()}\n`);
   return file;

@@ -2,7 +2,13 @@ import { readFile } from "node:fs/promises";
 import { availableParallelism } from "node:os";
 
 /** What the host allows its machines. */
-export type MachineHost = Awaited<ReturnType<typeof readHostLimits>>;
+export interface MachineHost {
+  /** Names as the OCI specification writes them, CAP_…, in the kernel's order. */
+  readonly capabilities: readonly string[];
+  /** Hard limit of open files. */
+  readonly openFiles: number;
+  readonly cores: number;
+}
 
 /** In the order of their bits, linux/capability.h. */
 const CAPABILITIES =
@@ -16,16 +22,14 @@ SETFCAP MAC_OVERRIDE MAC_ADMIN SYSLOG WAKE_ALARM BLOCK_SUSPEND AUDIT_READ PERFMO
 /** The limit that Talos sets on a real machine (its SetRLimit task, which container mode leaves out). */
 const TALOS_OPEN_FILES = 1_048_576;
 
-export async function readHostLimits() {
+export async function readHostLimits(): Promise<MachineHost> {
   const [status, limits] = await Promise.all([
     readFile("/proc/self/status", "utf8"),
     readFile("/proc/self/limits", "utf8"),
   ]);
   const capabilities = effectiveCapabilities(status);
   return {
-    /** Names as the OCI specification writes them, CAP_…, in the kernel's order. */
     capabilities,
-    /** Hard limit of open files. */
     openFiles: openFilesLimit(limits, capabilities),
     cores: availableParallelism(),
   };

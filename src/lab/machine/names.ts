@@ -8,7 +8,24 @@ export interface LabLocation {
   readonly state: string;
 }
 
-export type MachineNames = ReturnType<typeof machineNames>;
+export interface MachineNames {
+  /** runc's id of the container, within the lab's own runc root. */
+  readonly container: string;
+  /** Network namespace, as `ip netns` names it. */
+  readonly namespace: string;
+  /** Path below each cgroup hierarchy's root. */
+  readonly cgroup: string;
+  readonly home: string;
+  /** The machine's disks: one folder for each path that persists across a power-off. */
+  readonly disk: string;
+  /** Files for a single boot, recreated on each start. */
+  readonly boot: string;
+  readonly console: string;
+  /** Present from the start until the machine's exit has been handled. */
+  readonly poweredOn: string;
+  /** Present while the hypervisor itself is ending the machine. */
+  readonly pullingPlug: string;
+}
 
 /** runc's records of running containers, which a host restart clears. */
 export function runFolder(lab: string): string {
@@ -46,24 +63,17 @@ export function cableName(vmid: number, card: number): string {
   return `vm${vmid}n${card}`;
 }
 
-export function machineNames(location: LabLocation, vmid: number) {
+export function machineNames(location: LabLocation, vmid: number): MachineNames {
   const home = join(machinesFolder(location.state), String(vmid));
   return {
-    /** runc's id of the container, within the lab's own runc root. */
     container: String(vmid),
-    /** Network namespace, as `ip netns` names it. */
     namespace: `castle-${location.lab}-${vmid}`,
-    /** Path below each cgroup hierarchy's root. */
     cgroup: `${labCgroup(location.lab)}/${vmid}`,
     home,
-    /** The machine's disks: one folder for each path that persists across a power-off. */
     disk: join(home, "disk"),
-    /** Files for a single boot, recreated on each start. */
     boot: join(home, "boot"),
     console: join(home, "console.log"),
-    /** Present from the start until the machine's exit has been handled. */
     poweredOn: join(home, "powered-on"),
-    /** Present while the hypervisor itself is ending the machine. */
     pullingPlug: join(home, "pulling-plug"),
   };
 }

@@ -24,12 +24,25 @@ export function listenFlag({ name, port }: EntryPoint): string {
   return `--entryPoints.${name}.address=:${port}/tcp`;
 }
 
-export function containerPort({ name, port }: EntryPoint) {
+export interface EntryContainerPort {
+  readonly name: string;
+  readonly containerPort: number;
+  readonly protocol: string;
+}
+
+export function containerPort({ name, port }: EntryPoint): EntryContainerPort {
   return { name, containerPort: port, protocol: "TCP" };
 }
 
+export interface EntryServicePort {
+  readonly name: string;
+  readonly port: number;
+  readonly protocol: string;
+  readonly targetPort: string;
+}
+
 /** Targets the container port by name, so that the numbers cannot diverge. */
-export function servicePort({ name, port }: EntryPoint) {
+export function servicePort({ name, port }: EntryPoint): EntryServicePort {
   return { name, port, protocol: "TCP", targetPort: name };
 }
 

@@ -20,7 +20,7 @@ export function isRoot(component: string): boolean {
   return component === SYNC_NAME || component === KEPT_SYNC_NAME;
 }
 
-export function nameRoot(isFluxKept: boolean) {
+export function nameRoot(isFluxKept: boolean): "flux-system" | "castle-sync" {
   return isFluxKept ? KEPT_SYNC_NAME : SYNC_NAME;
 }
 

@@ -9,7 +9,7 @@ export interface Manifest {
 /** A nested object in a manifest. */
 export type Fields = Readonly<Record<string, unknown>>;
 
-interface ManifestMetadata {
+export interface ManifestMetadata {
   readonly name: string;
   readonly namespace?: string;
   readonly labels?: Readonly<Record<string, string>>;

@@ -16,8 +16,14 @@ export function renderNamespace(
   };
 }
 
+export interface PolicyRule {
+  readonly apiGroups: readonly string[];
+  readonly resources: readonly string[];
+  readonly verbs: readonly string[];
+}
+
 /** A rule of a role. @param group empty for the core API */
-export function allow(group: string, resources: readonly string[], verbs: readonly string[]) {
+export function allow(group: string, resources: readonly string[], verbs: readonly string[]): PolicyRule {
   return { apiGroups: [group], resources, verbs };
 }
 
@@ -57,12 +63,12 @@ export function renderDeployment(
 }
 
 /** The annotations by which Prometheus finds a pod's metrics. */
-export function annotateMetrics(port: number, isScraped = true) {
+export function annotateMetrics(port: number, isScraped = true): Readonly<Record<string, string>> {
   return { "prometheus.io/port": String(port), "prometheus.io/scrape": String(isScraped) };
 }
 
 /** An environment variable with a field of its pod. */
-export function exposeField(name: string, fieldPath: string) {
+export function exposeField(name: string, fieldPath: string): object {
   return { name, valueFrom: { fieldRef: { fieldPath } } };
 }
 

@@ -39,7 +39,7 @@ export function countReplicas(castle: Castle): number {
  * not replaced until the node returns, because two pods on one node add no redundancy. Nodes with untolerated taints do
  * not count as empty; otherwise a third replica could not be scheduled.
  */
-export function spread(selector: Readonly<Record<string, string>>, castle: Castle) {
+export function spread(selector: Readonly<Record<string, string>>, castle: Castle): readonly object[] {
   const nodes = listPlatformNodes(castle).length;
   return [
     {

@@ -17,6 +17,7 @@ import { checkPodSecurity } from "./pod-security.ts";
 import { checkSubnets } from "./subnets.ts";
 import { checkValues } from "./values.ts";
 import { checkVolumes } from "./volumes.ts";
+import type { SpecWarning } from "../warnings.ts";
 
 const CHECKS: readonly ((subject: Subject) => readonly Mistake[])[] = [
   checkCpu,
@@ -70,7 +71,7 @@ export function describeMistake({ nodes }: Castle, mistake: FoundMistake): strin
   return `on ${first}${others.length === 0 ? "" : ` and ${others.length} more`}, ${mistake.message}`;
 }
 
-export function listMistakeWarnings(castle: Castle) {
+export function listMistakeWarnings(castle: Castle): readonly SpecWarning[] {
   return findMistakes(castle)
     .filter(({ isCertain }) => isCertain !== true)
     .map((mistake) => {

@@ -43,8 +43,16 @@ export function listKubeletFields(minor: number): ReadonlyMap<string, string> {
   return select(tables.kubelet, minor);
 }
 
+export interface SettingLifetime {
+  readonly added: number;
+  readonly removed: number;
+}
+
 /** The minor versions that added and removed a name. Undefined: no version has it. */
-export function findLifetime(table: "gates" | "kubelet" | "flags" | "etcdFlags", name: string) {
+export function findLifetime(
+  table: "gates" | "kubelet" | "flags" | "etcdFlags",
+  name: string,
+): SettingLifetime | undefined {
   if (!Object.hasOwn(tables[table], name)) return undefined;
   const changes = Object.entries<unknown>(tables[table][name] ?? {});
   const [minor, last] = changes.at(-1) ?? [];

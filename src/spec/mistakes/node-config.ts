@@ -4,7 +4,11 @@ import { identifyDocument } from "../patch-translation.ts";
 import { isJsonPatch } from "../user-patches.ts";
 
 /** What the user's patches add up to on one node. */
-export type NodeConfig = ReturnType<typeof mergePatches>;
+export interface NodeConfig {
+  /** With the settings of the newer documents that replace its sections. */
+  readonly v1alpha1: Record<string, unknown>;
+  readonly documents: readonly Record<string, unknown>[];
+}
 
 /** The lists that a later patch replaces. Talos appends to the others. */
 const REPLACED_LISTS = new Set(["podSubnets", "serviceSubnets", "ingress", "ports", "feature-gates"]);
@@ -14,7 +18,7 @@ const REPLACED_LISTS = new Set(["podSubnets", "serviceSubnets", "ingress", "port
  * @param patches from `translatePatches`
  * @param cards the number of network cards that castle configures, which JSON patches count
  */
-export function mergePatches(patches: readonly UserPatch["content"][], cards = 0) {
+export function mergePatches(patches: readonly UserPatch["content"][], cards = 0): NodeConfig {
   const interfaces = Array.from({ length: cards }, () => ({}));
   const documents = new Map<string, unknown>([["", nestAt("machine.network.interfaces", interfaces)]]);
   for (const patch of patches) {
@@ -25,7 +29,6 @@ export function mergePatches(patches: readonly UserPatch["content"][], cards = 0
   const v1alpha1 = documents.get("");
   documents.delete("");
   return {
-    /** With the settings of the newer documents that replace its sections. */
     v1alpha1: isMapping(v1alpha1) ? v1alpha1 : {},
     documents: [...documents.values()].filter(isMapping),
   };

@@ -2,6 +2,7 @@ import { Secret } from "../../support/secret.ts";
 import { findStrayCharacter } from "../stray-characters.ts";
 import { parsePlaceholder } from "../values.ts";
 import type { Mistake, Subject } from "./mistake.ts";
+import type { HintedMessage } from "../../support/errors/castle-error.ts";
 
 /** The values of placeholders, from the environment or the store. */
 export function checkValues({ castle }: Subject): readonly Mistake[] {
@@ -19,7 +20,7 @@ export function checkValues({ castle }: Subject): readonly Mistake[] {
 }
 
 /** castle never shows a value, so users cannot see what an editor has added. A key must stay exact, so it only warns. */
-export function explainHiddenCharacters(name: string, value: Secret) {
+export function explainHiddenCharacters(name: string, value: Secret): HintedMessage | undefined {
   const finding = describeHidden(value.reveal());
   if (finding === undefined) return undefined;
   return {

@@ -1,6 +1,12 @@
 import { type ErrorCode, catalogue } from "./catalogue.ts";
 import type { ExitCode } from "./exit-code.ts";
 
+/** What is wrong, and the next command or the change to make. It becomes a warning or an error. */
+export interface HintedMessage {
+  readonly message: string;
+  readonly hint: string;
+}
+
 export interface CastleErrorDetails {
   /** What failed, on which object, what was expected and what was found. One sentence, no secret. */
   readonly message: string;

@@ -5,6 +5,8 @@ import type { JournalLine } from "./journal.ts";
 /** A progress event of a long operation. `id` is stable (kebab-case), and `title` is for display. */
 export type StepEvent = Unstamped<Exclude<JournalLine, { readonly type: "run-started" | "run-ended" }>>;
 
+export type WarningEvent = Extract<StepEvent, { readonly type: "warning" }>;
+
 type Unstamped<Line> = Line extends unknown ? Omit<Line, "at" | "elapsed"> : never;
 
 /** Receives the events of one run: the terminal, the journal file, a test. */

@@ -50,7 +50,9 @@ export const execInMachine = createCommand(async (context, flags: ExecFlags, ...
 
 const POWER_RESULTS = { on: "is on", off: "has shut down", cut: "lost power" } as const;
 
-export function switchPower(action: PowerAction) {
+export function switchPower(
+  action: PowerAction,
+): (flags: FileFlags & OutputFlags, ...args: readonly [string]) => Promise<void> {
   return createCommand(async (context, { file }: FileFlags & OutputFlags, node: string) => {
     const data = await setPower(context, file, node, action);
     return createResult({ kind: "LabPower", data, text: `${data.machine} ${POWER_RESULTS[action]}` });

@@ -12,13 +12,18 @@ import {
 import { tryCall } from "../../../support/try-call.ts";
 
 /** A parsed file of the repository. Offsets refer to `text`, so that an edit leaves the rest of the file unchanged. */
-export type YamlText = NonNullable<ReturnType<typeof parseYamlText>>;
+export interface YamlText {
+  readonly path: string;
+  readonly text: string;
+  readonly documents: readonly Document.Parsed[];
+  readonly lines: LineCounter;
+}
 
 /** Why castle does not edit the images in a document. For example, an edit would make a SOPS file fail its checksum. */
 export type DocumentRule = "duplicate-key" | "not-yaml" | "sops" | "template";
 
 /** Returns undefined if the file is not valid UTF-8. */
-export function parseYamlText(path: string, bytes: Uint8Array) {
+export function parseYamlText(path: string, bytes: Uint8Array): YamlText | undefined {
   // Keeps a byte order mark, because removing it would shift every offset.
   const text = tryCall(() => new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes));
   if (text === undefined) return undefined;

@@ -78,8 +78,16 @@ export const Events = defineKind("v1", "Event", {
 });
 export type Event = ObjectOf<typeof Events>;
 
+export interface EventSelector {
+  readonly namespace: string;
+  readonly fieldSelector: string;
+}
+
 /** Selects the events of one object, for `list` and its variants. */
-export function selectEvents(kind: string, { namespace, name }: { namespace: string; name: string }) {
+export function selectEvents(
+  kind: string,
+  { namespace, name }: { namespace: string; name: string },
+): EventSelector {
   return { namespace, fieldSelector: `involvedObject.kind=${kind},involvedObject.name=${name}` };
 }
 

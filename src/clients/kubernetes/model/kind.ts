@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { objectShape } from "./meta.ts";
+import type { ApiCall } from "../api.ts";
 
 /** Where the API serves a kind of objects, and the fields that castle reads from them. */
 export interface ResourceKind<T = unknown> {
@@ -13,13 +14,21 @@ export interface ResourceKind<T = unknown> {
 
 export type ObjectOf<Kind extends ResourceKind> = z.infer<Kind["shape"]>;
 
+/** A kind whose objects have their kind's name, the usual metadata, and these fields. */
+export interface DefinedKind<Kind extends string, Fields extends z.ZodRawShape> extends KindLocation {
+  readonly kind: Kind;
+  readonly shape: z.ZodObject<
+    z.util.Extend<typeof objectShape.shape & { kind: z.ZodType<Kind, unknown> }, z.util.Writeable<Fields>>
+  >;
+}
+
 /** @param fields those besides `kind` and `metadata` */
 export function defineKind<const Kind extends string, Fields extends z.ZodRawShape>(
   apiVersion: string,
   kind: Kind,
   fields: Fields,
   { namespaced = true } = {},
-) {
+): DefinedKind<Kind, Fields> {
   const plural = `${kind
     .toLowerCase()
     .replace(/s$/, "se")
@@ -67,6 +76,6 @@ export function objectPath(kind: KindLocation, { namespace = "default", name }: 
 }
 
 /** The request for a JSON merge patch, in which null removes a field. */
-export function mergePatch(path: string, body: object, signal: AbortSignal | undefined) {
+export function mergePatch(path: string, body: object, signal: AbortSignal | undefined): ApiCall {
   return { method: "PATCH", contentType: "application/merge-patch+json", path, body, signal } as const;
 }

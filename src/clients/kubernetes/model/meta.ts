@@ -10,8 +10,13 @@ export const optionalText = z.string().optional();
 /** ISO 8601. The API server sends null for a time that is not set. */
 export const timestamp = optionalText.catch(undefined);
 
+type ListShape<Item extends z.ZodType> = z.ZodPipe<
+  z.ZodOptional<z.ZodNullable<z.ZodArray<Item>>>,
+  z.ZodTransform<z.output<Item>[], z.output<Item>[] | null | undefined>
+>;
+
 /** The API server omits an empty list, or sends null. */
-export function listOf<Item extends z.ZodType>(item: Item) {
+export function listOf<Item extends z.ZodType>(item: Item): ListShape<Item> {
   return z
     .array(item)
     .nullish()
@@ -19,7 +24,9 @@ export function listOf<Item extends z.ZodType>(item: Item) {
 }
 
 /** A missing struct is read as one without fields, so each of them needs a default or has to be optional. */
-export function struct<Fields extends z.ZodRawShape>(fields: Fields) {
+export function struct<Fields extends z.ZodRawShape>(
+  fields: Fields,
+): z.ZodPrefault<z.ZodObject<z.util.Writeable<Fields>>> {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- see above
   return z.object(fields).prefault({} as never);
 }
@@ -62,6 +69,8 @@ export const selectorShape = z.object({
   matchExpressions: listOf(z.object({ key: text, operator: text, values: listOf(z.string()) })),
 });
 
+export type LabelSelector = z.infer<typeof selectorShape>;
+
 interface Conditioned {
   readonly status?: { readonly conditions?: readonly Condition[] | undefined } | undefined;
 }
@@ -103,7 +112,7 @@ export function hasLabels(labels: Labels, wanted: Labels): boolean {
   return Object.entries(wanted).every(([key, value]) => labels[key] === value);
 }
 
-export function matchesSelector(labels: Labels, selector: z.infer<typeof selectorShape>): boolean {
+export function matchesSelector(labels: Labels, selector: LabelSelector): boolean {
   return (
     hasLabels(labels, selector.matchLabels) &&
     selector.matchExpressions.every(({ key, operator, values }) => {

@@ -115,10 +115,15 @@ export function listClaims({ metadata, spec }: Pod): readonly { name: string; is
   });
 }
 
+export interface PodOwner {
+  readonly kind: string;
+  readonly name: string;
+}
+
 /** The object that created the pod. A ReplicaSet that a Deployment made is replaced by that Deployment. */
 export function findOwner({
   metadata: { ownerReferences, labels },
-}: Pick<Pod, "metadata">): { readonly kind: string; readonly name: string } | undefined {
+}: Pick<Pod, "metadata">): PodOwner | undefined {
   const owner = ownerReferences.find(({ controller }) => controller) ?? ownerReferences[0];
   if (owner === undefined) return undefined;
   const suffix = `-${labels["pod-template-hash"]}`;
@@ -134,7 +139,7 @@ export function nameWorkload(pod: Pick<Pod, "metadata">): string {
 }
 
 /** The workload that replaces the pod when it is deleted. */
-export function findWorkload(pod: Pod): ReturnType<typeof findOwner> {
+export function findWorkload(pod: Pod): PodOwner | undefined {
   const owner = findOwner(pod);
   return /^(?:Deployment|ReplicaSet|StatefulSet|DaemonSet)$/.test(owner?.kind ?? "") ? owner : undefined;
 }

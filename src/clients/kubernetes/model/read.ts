@@ -9,7 +9,7 @@ import {
   type ResourceKind,
   type Selection,
 } from "./kind.ts";
-import { listOf, objectShape } from "./meta.ts";
+import { listOf, objectShape, type Metadata } from "./meta.ts";
 
 // Each of these throws CastleError kubernetes/refused, kubernetes/unreachable or command/interrupted.
 
@@ -71,8 +71,16 @@ export async function tryList<T>(
   return found && parseItems(kind.shape, found);
 }
 
+export interface ObjectHeader {
+  readonly metadata: Metadata;
+}
+
 /** Lists objects without their content, which may be large or secret. */
-export async function listMetadata(api: Api, kind: KindLocation, query: Selection & CallOptions) {
+export async function listMetadata(
+  api: Api,
+  kind: KindLocation,
+  query: Selection & CallOptions,
+): Promise<readonly ObjectHeader[]> {
   const call = { ...toCall(listPath(kind, query), query), accept: METADATA_ONLY };
   return parseItems(objectShape, await readResource(api, { ...call, shape: listShape }));
 }

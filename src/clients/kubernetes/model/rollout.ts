@@ -66,8 +66,17 @@ export function findMissedDeadline(workload: Workload): Condition | undefined {
   return condition?.reason === "ProgressDeadlineExceeded" ? condition : undefined;
 }
 
+export interface PodCounts {
+  readonly wanted: number;
+  readonly existing: number;
+  readonly updated: number;
+  readonly ready: number;
+  readonly available: number;
+  readonly kept: number;
+}
+
 /** `kept` is the number of pods that the update strategy leaves at their version. */
-export function countPods({ kind, spec, status }: Workload) {
+export function countPods({ kind, spec, status }: Workload): PodCounts {
   const { type, rollingUpdate } = spec.updateStrategy;
   const kept = type === "OnDelete" ? Infinity : rollingUpdate.partition;
   if (kind === "DaemonSet") {

@@ -1,6 +1,15 @@
 import { z } from "zod";
 import { CLUSTER_WIDE, defineKind, type ObjectOf } from "./kind.ts";
-import { listOf, matchesSelector, type Metadata, optionalText, selectorShape, struct, text } from "./meta.ts";
+import {
+  listOf,
+  matchesSelector,
+  type Metadata,
+  optionalText,
+  selectorShape,
+  struct,
+  text,
+  type LabelSelector,
+} from "./meta.ts";
 
 export const PersistentVolumeClaims = defineKind("v1", "PersistentVolumeClaim", {
   spec: struct({
@@ -38,7 +47,7 @@ export const volumeSpecShape = z
 
 type VolumeSpec = z.infer<typeof volumeSpecShape>;
 
-export function listAffinityTerms({ nodeAffinity }: VolumeSpec) {
+export function listAffinityTerms({ nodeAffinity }: VolumeSpec): readonly LabelSelector[] {
   return (nodeAffinity?.required.nodeSelectorTerms ?? []).map((term) => selectorShape.parse(term));
 }
 

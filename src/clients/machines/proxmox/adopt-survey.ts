@@ -6,7 +6,7 @@ import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import { hasGuestAgent } from "../../../spec/driver.ts";
 import { listVirtual } from "../../../spec/metal.ts";
 import { toSuccessor } from "../../../spec/successor.ts";
-import type { FoundMachine, MachineSurvey, NodeCards } from "../adoption.ts";
+import type { FoundMachine, MachineSurvey, NodeCards, MachineReview } from "../adoption.ts";
 import { describeChange } from "../plan.ts";
 import type { Machine } from "../provider.ts";
 import { describeMachine } from "./adopt-machine.ts";
@@ -123,7 +123,7 @@ function review(
   castle: Castle,
   access: ApiAccess,
   found: ReadonlyMap<string, LiveMachine>,
-): Omit<ReturnType<MachineSurvey["review"]>, "notes"> {
+): Omit<MachineReview, "notes"> {
   const connection = { ...castle.hypervisor, ...access };
   const obstacles: string[] = [];
   const suggestions: (readonly [string, string])[] = [];

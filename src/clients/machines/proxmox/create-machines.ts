@@ -6,7 +6,7 @@ import { registerSchematics, waitForImage } from "../../talos/image-factory.ts";
 import { TALOS_FACTORY } from "../../talos/schematic.ts";
 import { IMAGE_TYPE, machineAddress } from "../address.ts";
 import type { MachineProblem, PlanSummary, PreflightFault } from "../plan.ts";
-import type { ApplyHooks, MachinePlan, MachineRun } from "../provider.ts";
+import type { ApplyHooks, MachinePlan, MachineRun, Machine } from "../provider.ts";
 import { listReplaced } from "./handover.ts";
 import { findMissingImages, listImages, type TalosImage } from "./image.ts";
 import { differsInOptions } from "./inheritance/compare.ts";
@@ -164,7 +164,7 @@ export async function trySuccessors(run: ProxmoxRun, leaving: readonly CastleNod
 export async function listOwnMachines(
   { castle, client, signal }: ProxmoxQuery,
   home: Pick<MachineRun["home"], "terraform">,
-) {
+): Promise<readonly Machine[]> {
   const [state, machines] = await Promise.all([readState(home.terraform), client.machines(signal)]);
   return (await sortTaggedMachines(castle, machines, { client, state, signal })).own;
 }

@@ -1,7 +1,7 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { poll } from "../../../support/poll.ts";
-import type { ProxmoxClient } from "./proxmox-client.ts";
+import type { ProxmoxClient, Guest } from "./proxmox-client.ts";
 
 /** How long Proxmox may keep creating a machine after castle was interrupted: it copies the whole image. */
 const CREATION_TIMEOUT_MS = 600_000;
@@ -21,7 +21,7 @@ export async function guestsAtRest(
     signal,
     onWait,
   }: { readonly signal?: AbortSignal | undefined; readonly onWait?: WaitListener | undefined } = {},
-): ReturnType<ProxmoxClient["guests"]> {
+): Promise<readonly Guest[]> {
   const ids = new Set(castle.nodes.map(({ vmid }) => vmid));
   let waitedFor = { vmid: 0, host: "" };
   return await poll(

@@ -9,7 +9,7 @@ import { placeDisks, readShape, UNSHAPED_TAG } from "./inheritance/layout.ts";
 import { planOptions } from "./inheritance/new-options.ts";
 import { machineTags } from "./ownership.ts";
 import { formatGrant, holdsAny } from "./privileges.ts";
-import type { ProxmoxQuery } from "./proxmox-client.ts";
+import type { ProxmoxQuery, Guest } from "./proxmox-client.ts";
 import { listStorageContents } from "./storage-contents.ts";
 import { listDisks } from "./virtual-machine.ts";
 
@@ -27,11 +27,22 @@ interface Volume {
   readonly size: number;
 }
 
+export interface NodeLeftovers {
+  readonly node: CastleNode;
+  readonly old: Guest | undefined;
+  readonly drives: readonly Volume[];
+  readonly disks: readonly Volume[];
+  readonly unread: readonly string[];
+}
+
 /**
  * For each node that is about to get a machine, the volumes that have its ID or that of its holder, and no VM.
  * @param leaving nodes whose machines are deleted first
  */
-export async function listLeftovers(query: ProxmoxQuery, leaving: readonly CastleNode[] = []) {
+export async function listLeftovers(
+  query: ProxmoxQuery,
+  leaving: readonly CastleNode[] = [],
+): Promise<readonly NodeLeftovers[]> {
   const { castle, client, signal } = query;
   if (getLab(castle) !== undefined) return [];
   const [members, guests] = await Promise.all([client.hosts(signal), client.guests(signal)]);

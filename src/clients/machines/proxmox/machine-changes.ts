@@ -21,7 +21,12 @@ export interface LiveMachine extends Machine {
   readonly next: MachineOptions;
 }
 
-type Difference = ReturnType<typeof compareSetting>[number];
+interface Difference {
+  readonly attribute: string;
+  readonly name: string;
+  readonly from: string;
+  readonly to: string;
+}
 
 const START: Difference = { attribute: "started", name: "power", from: "off", to: "on" };
 
@@ -210,7 +215,10 @@ function canWrite({ isHarmless }: Setting, { isRunning }: LiveMachine): boolean 
   return isHarmless === true || !isRunning;
 }
 
-function compareSetting({ name, key, attribute, wanted, read }: Setting, machine: LiveMachine) {
+function compareSetting(
+  { name, key, attribute, wanted, read }: Setting,
+  machine: LiveMachine,
+): readonly Difference[] {
   const [current, next] = [read(machine.current[key] ?? ""), read(machine.next[key] ?? "")];
   if (current === wanted && next === wanted) return [];
   const from = current === wanted ? `${next ?? "none"} (pending)` : (current ?? "none");

@@ -8,7 +8,9 @@ import { defineFurtherOptions, listStatedTags } from "./machine-settings.ts";
 import { formatParts, parseParts } from "./option-parts.ts";
 import { parseTags } from "./ownership.ts";
 import { formatGrant, holdsAny, MAPPING_USE } from "./privileges.ts";
-import type { ApiAccess, MachineOptions, ProxmoxClient, ProxmoxQuery } from "./proxmox-client.ts";
+import type { ApiAccess, MachineOptions, ProxmoxClient, ProxmoxQuery, Guest } from "./proxmox-client.ts";
+import type { Secret } from "../../../support/secret.ts";
+import type { Permissions } from "./proxmox-responses.ts";
 
 /** Proxmox reserves every other option for root@pam, and a token of root@pam does not count. */
 const TOKEN_OPTIONS = [
@@ -37,7 +39,13 @@ const TagRules = z.object({
 });
 
 /** What decides whether the token may write an option. */
-export type OptionAccess = Awaited<ReturnType<typeof readOptionAccess>>;
+export interface OptionAccess {
+  readonly token: Secret;
+  readonly version: string;
+  readonly permissions: Permissions;
+  readonly guests: readonly Guest[];
+  readonly tagRules: z.infer<typeof TagRules> | undefined;
+}
 
 export interface OptionTarget {
   readonly node: CastleNode;
@@ -49,7 +57,7 @@ export async function readOptionAccess(
   client: ProxmoxClient,
   { token }: Pick<ApiAccess, "token">,
   signal: AbortSignal | undefined,
-) {
+): Promise<OptionAccess> {
   const [version, permissions, guests, tagRules] = await Promise.all([
     client.version(signal),
     client.permissions(signal),

@@ -16,7 +16,7 @@ export function findOwnMachine<Found extends Machine>(
   machines: readonly Found[],
   castle: Pick<Castle, "name">,
   node: Pick<CastleNode, "vmid">,
-) {
+): Found | undefined {
   return machines.find(({ vmid, tags }) => vmid === node.vmid && tags.includes(ownershipTag(castle.name)));
 }
 

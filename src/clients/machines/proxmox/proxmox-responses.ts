@@ -79,6 +79,7 @@ export const PoolsResponse = z.array(z.object({ poolid: z.string(), comment: z.s
 export const VolumesResponse = z.array(
   z.object({ volid: z.string(), vmid: count.optional(), size: count.optional() }),
 );
+export type ListedVolume = z.infer<typeof VolumesResponse>[number];
 
 export const InterfacesResponse = z.array(
   z.object({

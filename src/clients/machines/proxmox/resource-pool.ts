@@ -4,10 +4,10 @@ import { guestsAtRest } from "./guests-at-rest.ts";
 import { limitsTags, readOptionAccess } from "./option-faults.ts";
 import { formatUntaggedNotes, joinTags } from "./ownership.ts";
 import { holdsAny } from "./privileges.ts";
-import type { ProxmoxQuery } from "./proxmox-client.ts";
+import type { Guest, ProxmoxQuery } from "./proxmox-client.ts";
 import { specifyHolder } from "./storage/disk.ts";
 import { formatNotes } from "./storage/inventory.ts";
-import { labelMachine } from "./virtual-machine.ts";
+import { labelMachine, type MachineLabels } from "./virtual-machine.ts";
 
 /*
  * A token that is limited to a resource pool has privileges only on the pool's members. Proxmox checks the tags of a new
@@ -24,7 +24,7 @@ export async function needsDeferredTags({ connection, client, signal }: ProxmoxQ
 }
 
 /** The machines that this run or an interrupted one has created without tags, with the tags and notes that they lack. */
-export async function listUntagged(query: ProxmoxQuery) {
+export async function listUntagged(query: ProxmoxQuery): Promise<readonly (Guest & MachineLabels)[]> {
   const { castle, client, signal } = query;
   const wanted = [
     ...castle.nodes.map((node) => ({ vmid: node.vmid, ...labelMachine(castle, node) })),

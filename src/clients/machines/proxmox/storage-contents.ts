@@ -1,5 +1,14 @@
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
+import type { ListedVolume } from "./proxmox-responses.ts";
+
+export interface StorageContents {
+  /** Undefined if they cannot be listed. */
+  readonly volumes: readonly ListedVolume[] | undefined;
+  readonly host: string;
+  readonly storage: string;
+  readonly shared: boolean;
+}
 
 /**
  * The disks in the shared storages of these hosts, each as the first host lists it, and in the local storages of some.
@@ -9,7 +18,7 @@ export async function listStorageContents(
   client: ProxmoxClient,
   { hosts, withLocal }: { readonly hosts: readonly string[]; readonly withLocal: readonly string[] },
   signal: AbortSignal | undefined,
-) {
+): Promise<readonly StorageContents[]> {
   const listings = hosts.map(async (host) => {
     const listing = client.storages(host, signal);
     const storages = await (withLocal.includes(host) ? listing : listing.catch(ignoreFailure));

@@ -12,12 +12,22 @@ import { describeCopy, ownershipTag, sortTaggedMachines } from "./ownership.ts";
 import type { Hosts, ProxmoxClient } from "./proxmox-client.ts";
 import { sortedJson } from "./sorted-json.ts";
 import { prepareState, type StateResource } from "./state-file.ts";
+import type { HintedMessage } from "../../../support/errors/castle-error.ts";
 
 const FILE = "takeover.tf.json";
 const PREFIX = "taken-";
 
 /** Resources to add to the state before a destroy, which ignores import blocks and anything not in the state. */
-type Takeover = Awaited<ReturnType<typeof findTakeover>>;
+export interface Takeover {
+  /** About machines that stay: copies, and those whose hosts are off. */
+  readonly warnings: readonly HintedMessage[];
+  /** Machines, which go straight into the state. */
+  readonly inserted: readonly { readonly address: string; readonly machine: Machine }[];
+  /** Images. */
+  readonly imports: readonly { readonly to: string; readonly id: string }[];
+  /** The images' blocks of the configuration, by type and name. */
+  readonly resource: Readonly<Record<string, Readonly<Record<string, object>>>>;
+}
 
 /**
  * The cluster's machines and images that are missing from the state, including those no longer
@@ -27,7 +37,7 @@ export async function findTakeover(
   castle: Castle,
   connection: ProxmoxConnection,
   { client, state, signal }: { client: ProxmoxClient; state: readonly StateResource[]; signal?: AbortSignal },
-) {
+): Promise<Takeover> {
   const known = new Set(state.map((resource) => resource.id));
   const tag = ownershipTag(castle.name);
   const hosts = await client.hosts(signal);
@@ -69,7 +79,6 @@ export async function findTakeover(
     machine,
   }));
   return {
-    /** About machines that stay: copies, and those whose hosts are off. */
     warnings: [
       ...ours
         .filter((machine) => !isOnline(machine))
@@ -82,9 +91,7 @@ export async function findTakeover(
         hint: "if it is a clone or a restored backup, remove that tag in Proxmox",
       })),
     ],
-    /** Machines, which go straight into the state. */
     inserted,
-    /** Images. */
     imports: imageRows.map(({ key, id }) => ({ to: `${IMAGE_TYPE}.${key}`, id })),
     resource: { [IMAGE_TYPE]: Object.fromEntries(imageRows.map(({ key, body }) => [key, body])) },
   };

@@ -82,8 +82,13 @@ export function virtualMachine(
   };
 }
 
+export interface MachineLabels {
+  readonly tags: readonly string[];
+  readonly description: string;
+}
+
 /** The tags and notes of a new machine. */
-export function labelMachine({ name }: Castle, node: NewNode) {
+export function labelMachine({ name }: Castle, node: NewNode): MachineLabels {
   return {
     tags: [
       ...machineTags(name, node),

@@ -52,14 +52,25 @@ export function readLoginFailure(error: unknown): LoginFailure {
   return loginFailureShape.safeParse(error instanceof CastleError ? error.details : {}).data ?? {};
 }
 
-export type SshConnection = Awaited<ReturnType<typeof connectSsh>>;
+export interface SshConnection {
+  readonly client: ssh2.Client;
+  /** Aborted with the reason when the connection ends. */
+  readonly ended: AbortSignal;
+  readonly count: (change: 1 | -1) => void;
+  readonly request: <T = void>(
+    send: (done: (error: Error | null | undefined, value: T) => void) => unknown,
+  ) => Promise<T>;
+  readonly close: (reason?: string) => void;
+  /** @param problem completes "The SFTP server …" */
+  readonly fail: (problem: string, details?: LoginFailure) => void;
+}
 
 /**
  * Logs in. The connection keeps the process alive only while it waits for a response.
  * @param idleTimeout milliseconds without a request after which it is closed
  * @throws CastleError backup/place, command/interrupted
  */
-export async function connectSsh(server: SftpServer, idleTimeout?: number) {
+export async function connectSsh(server: SftpServer, idleTimeout?: number): Promise<SshConnection> {
   const { address, signal, deadline = RESPONSE_TIMEOUT_MS } = server;
   const login = await server.login();
   const { host, port, user: username } = address;

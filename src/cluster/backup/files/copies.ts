@@ -5,6 +5,7 @@ import { readRecords, type StoredCopy, writeRecord } from "./kept-copies.ts";
 import { isSameOrigin, type Origin } from "./origin.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { isReplaced, readBackups, readFileless, type StoredBackup } from "./stored-backups.ts";
+import type { HintedMessage } from "../../../support/errors/castle-error.ts";
 
 export type { StoredCopy };
 
@@ -66,11 +67,12 @@ export function mergeCopies(
   return [...copies.values()].toSorted((one, other) => other.taken.localeCompare(one.taken));
 }
 
+export interface FullerCopy extends HintedMessage {
+  readonly copy: StoredCopy;
+}
+
 /** The last full copy of the claim, if `chosen` has lost most of its data and the owner has not released it. */
-export function findFullerCopy(
-  copies: readonly StoredCopy[],
-  chosen: StoredCopy,
-): { readonly copy: StoredCopy; readonly message: string; readonly hint: string } | undefined {
+export function findFullerCopy(copies: readonly StoredCopy[], chosen: StoredCopy): FullerCopy | undefined {
   const older = copies.filter((one) => nameData(one) === nameData(chosen) && one.taken < chosen.taken);
   const copy = findLastFull([{ ...chosen, isMissing: false }, ...older]);
   return (
@@ -82,7 +84,11 @@ export function findFullerCopy(
   );
 }
 
-export type DataLoss = NonNullable<ReturnType<typeof findLoss>>;
+export interface DataLoss {
+  readonly claim: string;
+  readonly message: string;
+  readonly hint: string;
+}
 
 /** The entry in `awaitedBy` for a claim that has moved to other hosts without the copy's data. */
 export function nameMoved(copy: HeldVolume, { hypervisor }: Origin): string {
@@ -105,12 +111,12 @@ export function selectHistory(copies: readonly StoredCopy[], newest: StoredCopy)
   return copies.filter((copy) => isOwn(copy) || isLackedAt(copy, newest.origin));
 }
 
-export function findLostCopy(copies: readonly StoredCopy[], newest: StoredCopy) {
+export function findLostCopy(copies: readonly StoredCopy[], newest: StoredCopy): FullerCopy | undefined {
   return findFullerCopy(selectHistory(copies, newest), newest);
 }
 
 /** `findLostCopy` as a finding, with a hint for the running claim. */
-export function findLoss(copies: readonly StoredCopy[], newest: StoredCopy) {
+export function findLoss(copies: readonly StoredCopy[], newest: StoredCopy): DataLoss | undefined {
   const { claim } = newest;
   const found = findLostCopy(copies, newest);
   return (

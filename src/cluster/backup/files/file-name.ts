@@ -1,5 +1,8 @@
 /** A backup's file name contains the cluster name and the time, so listing backups needs no key. */
-export type BackupName = NonNullable<ReturnType<typeof parseBackupName>>;
+export interface BackupName {
+  readonly castle: string;
+  readonly taken: Date;
+}
 
 const SUFFIX = ".castle-backup.age";
 const pattern = /^(?<castle>[a-z0-9][-a-z0-9]*)-(?<stamp>\d{8}T\d{6}\.\d{3}Z)\.castle-backup\.age$/;
@@ -11,7 +14,7 @@ export function backupFileName({ castle, taken }: BackupName): string {
 }
 
 /** Returns undefined if the file is not a backup. */
-export function parseBackupName(file: string) {
+export function parseBackupName(file: string): BackupName | undefined {
   const { castle, stamp } = pattern.exec(file)?.groups ?? {};
   if (castle === undefined || stamp === undefined) return undefined;
   const iso = stamp.replace(/^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)/, "$1-$2-$3T$4:$5:");

@@ -7,6 +7,7 @@ import type { Secret } from "../../../support/secret.ts";
 import { describeUnprotected } from "./claims.ts";
 import type { BackupVolumes } from "./contents.ts";
 import type { DataLoss } from "./copies.ts";
+import type { WarningEvent } from "../../../support/journal/step.ts";
 
 const TIMEOUT_MS = 10_000;
 const RETRY_DELAYS_MS = [1_000, 5_000];
@@ -164,7 +165,7 @@ function describeFailure(error: unknown): PingResult {
   };
 }
 
-export function warnOfPing({ state, reason }: Extract<PingResult, { reason: string }>) {
+export function warnOfPing({ state, reason }: Extract<PingResult, { reason: string }>): WarningEvent {
   return {
     type: "warning",
     message: `The backup is stored, but backup.ping ${state === "failed" ? "failed" : "was not called"}: ${reason}`,

@@ -4,10 +4,26 @@ import { metadataShape } from "../../../clients/kubernetes/model/meta.ts";
 import { parseQuantity } from "../../../manifests/read/schema/formats.ts";
 import { nameWorkload } from "../../../clients/kubernetes/model/pod.ts";
 
-export type SnapshotPod = ReturnType<typeof listSnapshotPods>[number];
+export interface SnapshotPod {
+  readonly namespace: string;
+  readonly name: string;
+  readonly workload: string;
+  readonly claims: readonly string[];
+  /** Set if it exists only for that node: a static pod, or one of a DaemonSet. */
+  readonly node: string | undefined;
+  /** Where it ran. */
+  readonly nodeName: string;
+  readonly hasFinished: boolean;
+  /** Bytes of memory that its containers request. */
+  readonly requested: number;
+  /** The same, as the node names them. */
+  readonly imageNames: readonly string[];
+  /** Those that its node has pulled, as its manifest names them. */
+  readonly images: readonly string[];
+}
 
 /** Field numbers: k8s.io/api/core/v1/generated.proto. */
-export function listSnapshotPods(keys: Keys) {
+export function listSnapshotPods(keys: Keys): readonly SnapshotPod[] {
   return [...keys].flatMap(([key, { value }]) => {
     const pod = key.startsWith("/registry/pods/") ? readStoredObject(value) : undefined;
     if (pod === undefined) return [];
@@ -26,18 +42,13 @@ export function listSnapshotPods(keys: Keys) {
       name,
       workload: nameWorkload({ metadata: metadataShape.parse({ namespace, name, labels, ownerReferences }) }),
       claims: claims.map((claim) => `${namespace}/${claim.text(1)}`),
-      /** Set if it exists only for that node: a static pod, or one of a DaemonSet. */
       node: isPerNode ? spec.text(10) : undefined,
-      /** Where it ran. */
       nodeName: spec.text(10),
       hasFinished: ["Succeeded", "Failed"].includes(status.text(1)),
-      /** Bytes of memory that its containers request. */
       requested: requests
         .filter((entry) => entry.text(1) === "memory")
         .reduce((sum, entry) => sum + parseQuantity(entry.message(2).text(1)), 0),
-      /** The same, as the node names them. */
       imageNames: statuses.flatMap((one) => [one.text(6), one.text(7)]),
-      /** Those that its node has pulled, as its manifest names them. */
       images: [...spec.messages(20), ...spec.messages(2)].flatMap((one) =>
         pulled.has(one.text(1)) ? one.text(2) : [],
       ),

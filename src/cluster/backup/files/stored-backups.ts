@@ -25,7 +25,10 @@ export function describeDrill({ total, others }: Pick<Drill, "total" | "others">
   return `${total - others.length} of ${total} applications started with their data`;
 }
 
-export function findLevel({ name, proof }: Pick<StoredBackup, "name" | "proof">) {
+export function findLevel({
+  name,
+  proof,
+}: Pick<StoredBackup, "name" | "proof">): "cluster" | "data" | "apps" {
   return proof?.drill?.backup === name && proof.drill.passed ? "apps" : (proof?.level ?? "cluster");
 }
 
@@ -107,7 +110,11 @@ export function isReplaced({ origin }: { readonly origin?: Pick<NewOrigin, "save
 const formatJson = (value: object) => Buffer.from(`${JSON.stringify(value, undefined, 2)}\n`);
 
 /** The unencrypted files next to a backup, by name. */
-export function formatSidecars(name: string, origin: NewOrigin, volumes: BackupVolumes | undefined) {
+export function formatSidecars(
+  name: string,
+  origin: NewOrigin,
+  volumes: BackupVolumes | undefined,
+): readonly (readonly [string, Buffer])[] {
   // A reason may quote a pod's output or the names of its files.
   const missing = volumes?.missing.map((gap) => ({ ...gap, reason: "see backup.json in the backup" }));
   return [
@@ -161,7 +168,7 @@ export async function readPartlyDescribed(
 }
 
 /** Lists the storage. Its `backups`, newest first, have only what the listing shows; each `add…` reads one file. */
-export async function openCatalog(storage: BackupStorage, castle: string) {
+export async function openCatalog(storage: BackupStorage, castle: string): Promise<Catalog> {
   const items = await storage.list();
   const files = new Map(items.map((file) => [file.name, file]));
   /** A file that cannot be parsed does not count. */
@@ -188,7 +195,13 @@ export async function openCatalog(storage: BackupStorage, castle: string) {
   };
 }
 
-export type Catalog = Awaited<ReturnType<typeof openCatalog>>;
+export interface Catalog {
+  readonly files: ReadonlyMap<string, StoredFile>;
+  readonly backups: readonly StoredBackup[];
+  readonly addProof: (backup: StoredBackup) => Promise<StoredBackup>;
+  readonly addVolumes: (backup: StoredBackup) => Promise<StoredBackup>;
+  readonly addOrigin: (backup: StoredBackup) => Promise<StoredBackup>;
+}
 
 function findBackups(files: readonly StoredFile[], castle: string): readonly StoredBackup[] {
   return sortByDate(

@@ -8,7 +8,7 @@ import { describeOrigin, isSameOrigin, nameHypervisor, type Origin } from "../fi
 import { readOrigin } from "../files/rotated-secrets.ts";
 import { createSnapshotApi } from "../../../clients/etcd/objects.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
-import { isReplaced, readBackups } from "../files/stored-backups.ts";
+import { isReplaced, readBackups, type StoredBackup } from "../files/stored-backups.ts";
 import { addStoredAccess } from "../location/access.ts";
 import {
   type BackupLocation,
@@ -35,6 +35,7 @@ import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import { locateDataFolder } from "../location/folder.ts";
 import { openRestoreSource } from "./open-repository.ts";
 import { findKeySource, openClaimSource } from "./claim-source.ts";
+import type { StoredCopy } from "../files/kept-copies.ts";
 
 /**
  * Opens each backup once.
@@ -71,6 +72,13 @@ export async function mayHaveVolumeBackups(context: CastleContext, store: Secret
   );
 }
 
+export interface OwnCopies {
+  readonly backups: readonly StoredBackup[];
+  readonly skipped: readonly StoredBackup[];
+  readonly keySources: readonly StoredBackup[];
+  readonly copies: readonly (StoredCopy & { readonly foreignOrigin: string | undefined })[];
+}
+
 /**
  * The backups that may supply this cluster's volumes, and their copies. The cluster's own come first, then the newest.
  * @param named the origin of a backup that the user has named, which then counts as the own one
@@ -80,7 +88,7 @@ export async function listOwnCopies(
   store: SecretStore,
   storage: BackupStorage,
   named?: Origin,
-) {
+): Promise<OwnCopies> {
   const { castle } = context;
   const stored = (await readBackups(storage, castle.name)).filter((one) => !isReplaced(one));
   const identity = stored[0] && (await loadUserIdentity(context, stored[0].name).catch(ignoreFailure));
@@ -194,7 +202,7 @@ async function openCopies(
     newest = name,
     isNamed,
   }: BackupLocation & { newest: string | undefined; isNamed: boolean },
-  listed: Awaited<ReturnType<typeof listOwnCopies>>,
+  listed: OwnCopies,
 ): Promise<Copies | undefined> {
   // Retention deletes the file of a backup, but may keep some of its snapshots. The newest backup has their key.
   const kept = listed.copies.find((copy) => copy.backup === name);

@@ -63,7 +63,7 @@ async function decide(open: OpenCopies, candidate: Candidate): Promise<Omit<Deci
   if (candidate.isSaving === true && !isRequested && recovery?.snapshot === undefined) return {};
   const archive = findOwnArchive(saved?.walArchive);
   if (archive !== undefined && !isRequested) return { archive };
-  let chosen: Awaited<ReturnType<typeof choose>>;
+  let chosen: ChosenCopy | undefined;
   try {
     chosen = await choose(open, candidate);
     if (chosen !== undefined) await assertSnapshotsExist(chosen.copy.repository, [chosen.copy.snapshot]);
@@ -78,7 +78,15 @@ async function decide(open: OpenCopies, candidate: Candidate): Promise<Omit<Deci
   }
 }
 
-async function choose(open: OpenCopies, { claim, saved, recovery }: Candidate) {
+interface ChosenCopy {
+  readonly copy: Copy;
+  readonly warnings?: readonly string[];
+}
+
+async function choose(
+  open: OpenCopies,
+  { claim, saved, recovery }: Candidate,
+): Promise<ChosenCopy | undefined> {
   const { source, save } = recovery ?? {};
   const { backup, snapshot } = (recovery?.snapshot === undefined ? save : undefined) ?? recovery ?? {};
   const { copies = [] } = (await openForSnapshot(open, backup, snapshot)) ?? {};

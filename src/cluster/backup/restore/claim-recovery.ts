@@ -26,6 +26,12 @@ import { describeDecisions, startsEmptyEtcd } from "./returning-claims.ts";
 import type { ChangeReview } from "../../plan/change-review.ts";
 import type { StoppedClaims } from "../save/stopped-claims.ts";
 
+export interface RecoveryControl {
+  readonly recovery: ClaimRecovery;
+  readonly hold: (added: readonly Effect[]) => Promise<void>;
+  readonly explain: (error: unknown, claims: StoppedClaims) => never;
+}
+
 /**
  * Carries out the restores of a plan. Claims that the plan could not see, for example because the API was down, get the
  * same decision later.
@@ -36,7 +42,7 @@ export function createRecovery(
   run: CastleRun,
   effects: Effect[],
   agree: (review: ChangeReview) => Promise<void>,
-) {
+): RecoveryControl {
   const { castle, signal } = run;
   const openCopies = createCopyReader(context, run.store);
   // The plan of a restore lists every claim of its backup, whatever this checkout excludes.

@@ -1,5 +1,5 @@
 import { posix } from "node:path";
-import type { HeldVolume } from "../files/contents.ts";
+import type { HeldVolume, SavedClaim } from "../files/contents.ts";
 import { findFullerCopy } from "../files/copies.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { readBackups } from "../files/stored-backups.ts";
@@ -16,6 +16,16 @@ import { resolveClaim } from "../../volumes/names.ts";
 import { type Claim, formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
+import type { Copy } from "../volumes/claims/volume-content.ts";
+
+export interface ClaimBackup {
+  readonly backup: string;
+  readonly copies: readonly Copy[];
+  readonly held: readonly Copy[];
+  readonly definitions: readonly SavedClaim[];
+  readonly source: Copy;
+  readonly outdated: readonly string[];
+}
 
 /** @param present the cluster's claims: a short name must be unique among them too */
 export async function findClaimBackup(
@@ -23,7 +33,7 @@ export async function findClaimBackup(
   name: string,
   { from, backup }: { readonly from?: string | undefined; readonly backup?: string | undefined },
   present: readonly Claim[],
-) {
+): Promise<ClaimBackup> {
   const store = openSecretStore(context);
   const open = async (place?: string) => openBackupStorage(await addStoredAccess(context, store), place);
   const hasBackups = async () => (await readBackups(await open(from), context.castle.name)).length > 0;
@@ -47,7 +57,7 @@ export async function findClaimBackup(
 /** Opens and returns the snapshots that the plan writes, and warns of those that have lost most of their data. */
 export async function checkSources(
   { report }: CastleContext,
-  { held, copies }: Awaited<ReturnType<typeof findClaimBackup>>,
+  { held, copies }: ClaimBackup,
   effects: readonly Effect[],
 ): Promise<readonly HeldVolume[]> {
   const written = held.filter(({ snapshot }) =>

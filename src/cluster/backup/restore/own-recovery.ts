@@ -2,7 +2,12 @@ import type { WalArchive } from "../files/contents.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { Api } from "../../../clients/kubernetes/model/read.ts";
 import { tryPoll } from "../../../support/poll.ts";
-import { RECOVERY_GUIDE, RESTORE_FROM, readRecovery } from "../volumes/claims/wal-archive.ts";
+import {
+  RECOVERY_GUIDE,
+  RESTORE_FROM,
+  readRecovery,
+  type ArchiveRecovery,
+} from "../volumes/claims/wal-archive.ts";
 import { type Claim, formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import type { RecoverySession } from "./recovery-session.ts";
 
@@ -31,7 +36,7 @@ export async function awaitOwnRecovery(
   { cluster, claim, archive }: LostDatabase,
 ): Promise<void> {
   const [name, restore] = [formatClaim(cluster), `castle volumes restore ${formatClaim(claim)}`];
-  let found: Awaited<ReturnType<typeof readRecovery>>;
+  let found: ArchiveRecovery | undefined;
   let isApplied = false;
   void startAfter.then(() => (isApplied = true));
   const check = async () => {

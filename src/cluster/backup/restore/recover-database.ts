@@ -23,7 +23,12 @@ interface DatabaseClaims {
 }
 
 /** One instance of a CloudNativePG cluster, all of whose held claims were read. */
-type Instance = ReturnType<typeof listInstances>[number];
+interface Instance {
+  readonly name: string;
+  readonly members: readonly Member[];
+  readonly data: Member | undefined;
+  readonly isComplete: boolean;
+}
 
 /**
  * CloudNativePG never starts an instance on an empty claim, but clones one whose claims are gone. So an instance that has
@@ -71,7 +76,7 @@ function listMembers(instances: readonly Instance[]): readonly Member[] {
   return instances.flatMap(({ members }) => members);
 }
 
-function listInstances({ holds, members: all }: DatabaseClaims) {
+function listInstances({ holds, members: all }: DatabaseClaims): readonly Instance[] {
   return [...new Set(holds.map((hold) => readLabel(hold, INSTANCE)))].toSorted().flatMap((name) => {
     const isOwn = (hold: RecoveryHold) => readLabel(hold, INSTANCE) === name;
     const members = all.filter(isOwn);

@@ -42,10 +42,21 @@ export interface ClaimRequest {
   readonly class?: string | undefined;
 }
 
-export type ClaimRestore = Awaited<ReturnType<typeof resolveClaimRequest>>;
+export interface ClaimRestore {
+  readonly claim: Claim;
+  /** For a database, one for each of its claims. The claims whose folders overlap with it follow. */
+  readonly recoveries: readonly Recovery[];
+  readonly effects: readonly Effect[];
+  readonly notes: readonly string[];
+  /** The claim exists, and may have data. */
+  readonly replaced: boolean;
+}
 
 /** Plans a restore through the claim, for a volume of any class. @throws CastleError command/usage, volume/not-found */
-export async function resolveClaimRequest({ api, signal }: VolumeAccess, request: ClaimRequest) {
+export async function resolveClaimRequest(
+  { api, signal }: VolumeAccess,
+  request: ClaimRequest,
+): Promise<ClaimRestore> {
   const { source, backup, definitions, class: storageClass } = request;
   const claim = parseTarget(request);
   if (storageClass !== undefined) await assertClassExists(api, storageClass, signal);
@@ -122,11 +133,9 @@ export async function resolveClaimRequest({ api, signal }: VolumeAccess, request
   if (database && archive !== undefined) notes.push(describeArchive(database, archive, { isRestored: true }));
   return {
     claim,
-    /** For a database, one for each of its claims. The claims whose folders overlap with it follow. */
     recoveries: all,
     effects: listEffects(request, all),
     notes,
-    /** The claim exists, and may have data. */
     replaced: existing.length > 0,
   };
 }

@@ -218,8 +218,13 @@ export async function listAwaitedClaims(
   return addBackupClaims(await readSaved(run), backup);
 }
 
+export interface EtcdWithoutClaims {
+  readonly cluster: string;
+  readonly present: readonly string[];
+}
+
 /** Set if the running etcd has not been given the saved claims yet, for example after an interrupted rebuild. */
-export async function findEtcdWithoutClaims(run: StoreRun, api: Api) {
+export async function findEtcdWithoutClaims(run: StoreRun, api: Api): Promise<EtcdWithoutClaims | undefined> {
   const { store, signal } = run;
   const saved = await readSaved(run);
   const isUnsaved = saved.cluster === undefined;

@@ -1,19 +1,19 @@
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { formatId, isReady } from "../../../clients/kubernetes/model/meta.ts";
-import { Pods } from "../../../clients/kubernetes/model/pod.ts";
+import { Pods, type Pod } from "../../../clients/kubernetes/model/pod.ts";
 import { list } from "../../../clients/kubernetes/model/read.ts";
 import { formatClaim, STORAGE_CLASS } from "../../../manifests/platform/storage/layout.ts";
 import type { VolumeSelection } from "../../../spec/castle.ts";
 import { awaitFields } from "../../../support/await-fields.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { CLAIM_ROLE, INSTANCE } from "../volumes/claims/base-backup.ts";
-import { listRecoveries } from "../volumes/holds.ts";
+import { listRecoveries, type RecoveryHold } from "../volumes/holds.ts";
 import { explainTemporary, isExcluded, type SurveyedClaim, surveyClaims } from "../volumes/selection.ts";
 import type { CastleContext } from "../../context/context.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
 import { hasEffect, type SavedVolume } from "../../infrastructure/effects.ts";
-import { listAllVolumes } from "../../volumes/foreign.ts";
+import { listAllVolumes, type ForeignVolume } from "../../volumes/foreign.ts";
 import type { HostFolder } from "../../volumes/host-folders.ts";
 import { isLonghorn, type LocatedVolume } from "../../volumes/locations.ts";
 import {
@@ -28,7 +28,7 @@ import type { Inventory } from "../loss/inventory.ts";
 import { describeUnready, type Obstacle, type Unsaved } from "./not-saved.ts";
 import { readSystemDisks, type SystemDiskState } from "../loss/system-disks.ts";
 
-interface Survey extends Awaited<ReturnType<typeof readCluster>> {
+interface Survey extends ClusterClaims {
   readonly doomed: DoomedData;
   readonly inventory: Inventory;
   readonly selection: VolumeSelection;
@@ -87,8 +87,19 @@ async function examineVolumes(
   };
 }
 
+interface ClusterClaims {
+  readonly claims: readonly SurveyedClaim[];
+  readonly holds: readonly RecoveryHold[];
+  readonly objects: readonly ForeignVolume[];
+  readonly instances: readonly Pod[];
+}
+
 /** @param names they are surveyed as if `backup.volumes.include` had them */
-function readCluster(api: KubernetesApi, names: readonly string[], signal: AbortSignal) {
+function readCluster(
+  api: KubernetesApi,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<ClusterClaims> {
   return awaitFields({
     claims: surveyClaims(api, { include: ["*/*", ...names] }, signal),
     holds: listRecoveries(api, signal),

@@ -27,6 +27,14 @@ interface SaveListeners {
   readonly agree: (review: ChangeReview) => Promise<void>;
 }
 
+export interface Saves {
+  readonly save: (review: ChangeReview) => Promise<readonly Effect[]>;
+  readonly saved: readonly SavedVolume[];
+  readonly stopped: StoppedClaims;
+  readonly releaseReplaced: () => Promise<void>;
+  readonly releaseAfter: (error: unknown) => Promise<never>;
+}
+
 /**
  * Carries out the saves of a plan.
  * @param effects the agreed plan. Each saved claim that is to return gets a restore of its new snapshot there.
@@ -36,7 +44,7 @@ export function createSaves(
   run: DrainingRun,
   effects: Effect[],
   { onSaved, agree }: SaveListeners,
-) {
+): Saves {
   const stopped = new StoppedClaims(run, effects);
   const saved: SavedVolume[] = [];
 

@@ -95,7 +95,11 @@ export class StoppedClaims {
   }
 
   /** @param isLost the volumes are about to be lost, and then get these snapshots */
-  async record(api: KubernetesApi, saved: readonly SavedVolume[], { isLost }: { readonly isLost: boolean }) {
+  async record(
+    api: KubernetesApi,
+    saved: readonly SavedVolume[],
+    { isLost }: { readonly isLost: boolean },
+  ): Promise<void> {
     const { signal } = this.#run;
     await withApiRetry(this.#run, async () => {
       for (const hold of await listRecoveries(api, signal)) {

@@ -1,4 +1,5 @@
 import { MIB } from "../../../support/units.ts";
+import type { HintedMessage } from "../../../support/errors/castle-error.ts";
 
 /** What the CronJobs of earlier releases request, and the step in which a request grows. */
 export const MEMORY_STEP_MIB = 128;
@@ -25,7 +26,7 @@ export function chooseMemoryRequest(databaseBytes: number, nodeBytes: number): n
 }
 
 /** Undefined if the request is enough. */
-export function describeLowMemory(requestMib: number, databaseBytes: number) {
+export function describeLowMemory(requestMib: number, databaseBytes: number): HintedMessage | undefined {
   const needed = estimateMemory(databaseBytes);
   if (needed <= requestMib) return undefined;
   return {

@@ -25,6 +25,7 @@ import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
 import { NodeClients } from "../../infrastructure/node-clients.ts";
 import { readEtcdFrom } from "../take/read-etcd.ts";
+import type { BackupStorage } from "../../../clients/storage/storage.ts";
 
 interface ScheduledRun extends Pick<CastleRun, "report" | "now" | "signal"> {
   readonly api: KubernetesApi;
@@ -145,7 +146,7 @@ async function readSnapshot({ folder, signal }: ScheduledRun, { controlPlanes, m
 export async function openStorage(
   { folder, now, signal }: Pick<ScheduledRun, "folder" | "now" | "signal">,
   { place, s3, sftp }: Pick<ScheduleSettings, "place" | "s3" | "sftp">,
-) {
+): Promise<BackupStorage> {
   if (sftp !== undefined) {
     // Pods in a lab reach the server at another address.
     const { host, port } = parseSftpAddress(sftp.endpoint);

@@ -137,8 +137,14 @@ export async function assertBackupPossible(run: CheckRun): Promise<void> {
   await assertEtcdReadable(run.castle, clients, run.signal).finally(() => clients.close());
 }
 
+export interface BackupSecrets {
+  readonly secrets: Map<string, Secret>;
+  readonly bundle: Secret;
+  readonly talosconfig: Secret;
+}
+
 /** @throws CastleError lifecycle/not-raised, lifecycle/unfinished */
-export async function openSecrets(run: CheckRun) {
+export async function openSecrets(run: CheckRun): Promise<BackupSecrets> {
   // A save deletes no backup.
   if (run.save === undefined) await assertVolumesRestored(run);
   const bundle = await requireSecret(run, "talos-secrets");

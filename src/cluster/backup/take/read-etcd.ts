@@ -86,8 +86,18 @@ async function selectMembers(
   return members.filter(({ size }) => size <= MAX_SNAPSHOT_BYTES);
 }
 
+export interface ReadableMember {
+  readonly node: ControlPlane;
+  readonly index: bigint;
+  readonly size: number;
+}
+
 /** The voting members that respond, with the bytes of their databases. The highest Raft index comes first. */
-export async function listMembers(nodes: readonly ControlPlane[], clients: NodeClients, signal: AbortSignal) {
+export async function listMembers(
+  nodes: readonly ControlPlane[],
+  clients: NodeClients,
+  signal: AbortSignal,
+): Promise<readonly ReadableMember[]> {
   const candidates = await Promise.all(
     nodes.map(async (node) => {
       const status = await readMemberStatus(clients, node, signal);

@@ -115,7 +115,13 @@ export async function planBackup(
   return { storage, name, removed };
 }
 
-export function openTarget(context: CastleContext, options: BackupOptions) {
+export interface OpenedTarget {
+  readonly storage: BackupStorage;
+  readonly isUsual: boolean;
+  readonly retention: Retention;
+}
+
+export function openTarget(context: CastleContext, options: BackupOptions): OpenedTarget {
   if (options.to === undefined) assertAccepted(locateUsualFolder(context));
   const storage = openBackupStorage(context, options.to);
   const isUsual = options.to === undefined || describeUsualPlace(context) === storage.description;

@@ -57,8 +57,13 @@ const RESERVED_OFFSET = 20;
 const MAX_CHECKSUM_BYTES = 12;
 const ENCRYPTED: DatabaseCheck = { outcome: "unchecked", reason: "it seems to be encrypted" };
 
+export interface DatabaseFinder {
+  readonly list: () => readonly RestoredDatabase[];
+  readonly inspect: (file: RestoredFile) => Promise<void>;
+}
+
 /** Collects the SQLite databases among files, by their content. */
-export function createDatabaseFinder() {
+export function createDatabaseFinder(): DatabaseFinder {
   const byInode = new Map<number, RestoredDatabase>();
   const add = async (path: Buffer) => {
     const stats = await statFile(path);

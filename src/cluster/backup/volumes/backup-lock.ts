@@ -9,7 +9,19 @@ import { tryPoll } from "../../../support/poll.ts";
 import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
 import { assertSucceeded, openInMover, runInMover } from "../../volumes/mover.ts";
 
-export type LockedDisks = Awaited<ReturnType<typeof lockDisks>>;
+interface LockedDisk {
+  readonly node: string;
+  /** The disk's ID. */
+  readonly disk: string;
+  /** The snapshots that were restored to it. */
+  readonly restored: readonly string[];
+}
+
+export interface LockedDisks {
+  readonly disks: readonly LockedDisk[];
+  readonly unreachable: readonly { readonly node: string; readonly reason: string }[];
+  readonly release: () => void;
+}
 
 const LOCK = { namespace: STORAGE_NAMESPACE, name: "backup" };
 
@@ -47,7 +59,11 @@ export async function waitForMovers(
  * Excludes other backups, whose hooks and pruning would interfere. A lock ends with its connection.
  * @throws CastleError backup/locked
  */
-export async function lockDisks(api: KubernetesApi, nodes: readonly string[], signal: AbortSignal) {
+export async function lockDisks(
+  api: KubernetesApi,
+  nodes: readonly string[],
+  signal: AbortSignal,
+): Promise<LockedDisks> {
   const held: Exec[] = [];
   const release = () => held.forEach((exec) => exec.close());
   const disks = [];

@@ -46,12 +46,17 @@ function openFolder(run: SnapshotRun, folder: VolumeFolder, disk: string): LiveV
   };
 }
 
+export interface SelectedSources {
+  readonly sources: readonly VolumeFolder[];
+  readonly missing: DiskFolders["missing"];
+}
+
 /** One folder for each claim, and what has to be left out. @param bound where the PersistentVolumes point */
 export function selectSources(
   { disks, unreadable }: Inventory,
   bound: readonly VolumeLocation[],
   unreachable: SnapshotRun["unreachable"],
-) {
+): SelectedSources {
   const sources = new Map<string, VolumeFolder>();
   const unread = [...unreachable, ...unreadable.map(({ node, error }) => ({ node, reason: error.message }))];
   const missing: Snapshots["missing"] = [...unread];

@@ -9,7 +9,7 @@ import { addFormerKeys, includesKey, readFormerKeys } from "../../../clients/sec
 import type { SecretStore } from "../../../clients/secrets/store.ts";
 import { Secret } from "../../../support/secret.ts";
 import { sha256 } from "../../../support/sha256.ts";
-import { openKeyFile } from "./restic-crypto.ts";
+import { openKeyFile, type MasterKey } from "./restic-crypto.ts";
 
 /** The restic repository with a cluster's volumes: NAME.volumes next to its backups. */
 export interface VolumeRepository {
@@ -78,8 +78,13 @@ export async function openWithStore(store: SecretStore, place: BackupPlace): Pro
   return { ...place, key };
 }
 
+export interface KeyFile {
+  readonly id: string;
+  readonly open: (key: Secret) => MasterKey | undefined;
+}
+
 /** The repository has one for each of its passwords. */
-export async function readKeyFiles(place: BackupPlace) {
+export async function readKeyFiles(place: BackupPlace): Promise<readonly KeyFile[]> {
   return Promise.all(
     (await listIds(place, "keys")).map(async (id) => {
       const file = await place.storage.read(`${place.castle}.volumes/keys/${id}`);

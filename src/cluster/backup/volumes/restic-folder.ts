@@ -20,7 +20,11 @@ type Change = (work: () => Promise<void>) => Promise<void>;
  * @param onFailure gets errors of the file system, which restic would retry for minutes
  * @returns a function that refuses further changes, and removes the locks that restic can then no longer use or remove
  */
-export function serveFolder(folder: string, connection: Duplex, onFailure: (error: Error) => void) {
+export function serveFolder(
+  folder: string,
+  connection: Duplex,
+  onFailure: (error: Error) => void,
+): () => Promise<void> {
   const locks = new Set<string>();
   const changes = new Set<Promise<void>>();
   let isStopped = false;

@@ -31,7 +31,14 @@ export function recordHost(session: Writer, host: string): Promise<void> {
   return session.repository.storage.write(nameFile(session, host), Buffer.of());
 }
 
-export async function readWriters({ repository, writer }: Writer) {
+export interface Writers {
+  readonly isRunning: boolean;
+  readonly isOtherRunning: boolean;
+  readonly own: ReadonlySet<string>;
+  readonly others: ReadonlySet<string>;
+}
+
+export async function readWriters({ repository, writer }: Writer): Promise<Writers> {
   const [own, others] = [new Set<string>(), new Set<string>()];
   for (const { name, modified = Date.now() } of await repository.storage.list(folder(repository))) {
     const [id, host = ""] = name.split(".");

@@ -139,11 +139,18 @@ async function readAuthorities({ storage: { location } }: VolumeRepository): Pro
   return file === undefined ? Buffer.of() : readFile(file).catch(() => Buffer.of());
 }
 
+export interface ResticOutput {
+  readonly write: (chunk: Buffer) => undefined;
+  readonly messages: readonly unknown[];
+  readonly toError: (exitCode?: number) => CastleError;
+  readonly hasFileErrors: () => boolean;
+}
+
 /** Classifies restic's output as progress, results or errors. Aborts `failure` if retries keep failing. */
 export function watchOutput(
   { repository, onProgress }: Pick<ResticCommand, "repository" | "onProgress">,
   failure: AbortController,
-) {
+): ResticOutput {
   const input = new PassThrough();
   const messages: unknown[] = [];
   const errors: string[] = [];

@@ -37,12 +37,21 @@ interface SnapshotSource extends VolumeLocation {
   readonly isPartial?: boolean;
 }
 
+export interface TakenSnapshot {
+  readonly claim: string;
+  readonly snapshot: string;
+  readonly bytes: number;
+  readonly node: string;
+  readonly hook: boolean;
+  readonly files: number;
+}
+
 /** @param args what restic reads */
 export async function takeSnapshot(
   run: SnapshotRun,
   { claim, node, via, isFirst = false, isPartial = false }: SnapshotSource,
   args: readonly string[],
-) {
+): Promise<TakenSnapshot> {
   const name = formatClaim(claim);
   let isAnnounced = !isFirst;
   const onProgress = (done: number, total: number) => {

@@ -2,6 +2,7 @@ import { controlPlanes } from "../../../spec/control-planes.ts";
 import { type Examination, reachableControlPlanes } from "../examination.ts";
 import { critical, suggest } from "../advice.ts";
 import { type FindingBody, needsControlPlanes, onCluster, type Rule } from "../rule.ts";
+import type { EtcdMember } from "../../../clients/talos/etcd.ts";
 
 /** Unlike `talosctl health`, this also detects an unknown member that has a control plane's address. */
 export const etcdMembers: Rule = {
@@ -16,9 +17,12 @@ export const etcdMembers: Rule = {
   }),
 };
 
-type MemberList = ReturnType<typeof collectMemberLists>[number];
+interface MemberList {
+  readonly reporter: string;
+  readonly members: readonly EtcdMember[];
+}
 
-function collectMemberLists(examination: Examination) {
+function collectMemberLists(examination: Examination): readonly MemberList[] {
   return reachableControlPlanes(examination).flatMap(({ node, etcd }) =>
     etcd === undefined ? [] : [{ reporter: node.name, members: etcd.members }],
   );

@@ -1,9 +1,9 @@
 import { findPatchedDomain } from "../../../spec/patch-facts.ts";
 import { X509Certificate } from "node:crypto";
 import { readScheduleStatus } from "../../backup/schedule/status.ts";
-import { listHolds } from "../../backup/volumes/holds.ts";
-import { surveyClaims } from "../../backup/volumes/selection.ts";
-import { listHostFolders } from "../../volumes/host-folders.ts";
+import { listHolds, type Hold } from "../../backup/volumes/holds.ts";
+import { surveyClaims, type SurveyedClaim } from "../../backup/volumes/selection.ts";
+import { listHostFolders, type HostFolder } from "../../volumes/host-folders.ts";
 import { type KubernetesApi, withApi } from "../../../clients/kubernetes/api.ts";
 import { readCredentials } from "../../../clients/kubernetes/credentials.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
@@ -100,8 +100,18 @@ async function examineSchedule(probes: Probes, api: KubernetesApi | undefined) {
   return api === undefined ? NO_KUBECONFIG : answerInTime(probes, (until) => readScheduleStatus(api, until));
 }
 
+export type FoundClaims =
+  | {
+      readonly claims: readonly SurveyedClaim[];
+      readonly holds: readonly Hold[];
+      readonly hostFolders: readonly HostFolder[];
+    }
+  | { readonly unreachable: string };
+
 /** Reads the bound claims of every class, the holds on them, and the folders that have data without a claim. */
-export async function examineClaims(probes: Pick<Probes, "castle" | "kubeconfig" | "thorough" | "signal">) {
+export async function examineClaims(
+  probes: Pick<Probes, "castle" | "kubeconfig" | "thorough" | "signal">,
+): Promise<FoundClaims> {
   const { castle, kubeconfig } = probes;
   if (kubeconfig === undefined) return NO_KUBECONFIG;
   return withApi(kubeconfig, (api) =>

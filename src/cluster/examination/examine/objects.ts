@@ -126,7 +126,11 @@ export interface NamespaceScope {
 }
 
 /** Like `readObjects`, but for one namespace. */
-export function readNamespace(api: Api, { namespace, kustomization }: NamespaceScope, signal: AbortSignal) {
+export function readNamespace(
+  api: Api,
+  { namespace, kustomization }: NamespaceScope,
+  signal: AbortSignal,
+): Promise<Pick<ClusterObjects, "objects" | "unread">> {
   const fieldSelector = `metadata.name=${kustomization}`;
   const queries = [
     Nodes,

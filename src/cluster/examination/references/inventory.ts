@@ -18,7 +18,9 @@ export interface Inventory {
 }
 
 /** Runs a rule only on files. In a running cluster, the controllers report broken references. */
-export function checkFiles(rule: (inventory: Inventory) => readonly FindingBody[]) {
+export function checkFiles(
+  rule: (inventory: Inventory) => readonly FindingBody[],
+): (input: DoctorInput) => readonly FindingBody[] {
   return (input: DoctorInput): readonly FindingBody[] => {
     if (input.at !== undefined) return [];
     const { manifests, roots = [] } = input;
@@ -55,8 +57,14 @@ export function readNamespace({ body }: Manifest): string | undefined {
   return selectString(body, "metadata.namespace");
 }
 
+export interface FindingLocation {
+  readonly object: string;
+  readonly evidence: readonly string[];
+  readonly command: string;
+}
+
 /** The fields of a finding that point to an object in a file. */
-export function locate(manifest: Manifest, detail: string, more: readonly string[] = []) {
+export function locate(manifest: Manifest, detail: string, more: readonly string[] = []): FindingLocation {
   return {
     object: objectName(manifest),
     evidence: [`${manifest.origin}: ${detail}`, ...more],

@@ -1,7 +1,12 @@
 import type { DoctorInput, Rule, FindingBody } from "../rule.ts";
 import { mayBePartial } from "../../../manifests/read/objects/partial-objects.ts";
 import { type Hop, isStillOpening, traceHops } from "../open-ports.ts";
-import { type PodTemplate, listDeclaredPorts, podTemplates } from "../../../manifests/read/objects/pods.ts";
+import {
+  type PodTemplate,
+  listDeclaredPorts,
+  podTemplates,
+  type DeclaredPort,
+} from "../../../manifests/read/objects/pods.ts";
 import { type ServiceObject, podsOf, services } from "../../../manifests/read/objects/services.ts";
 import { editCommand, addGitHint, patchCommand } from "../../../manifests/read/remedy.ts";
 import { objectName } from "../../../manifests/read/objects/manifest.ts";
@@ -155,6 +160,6 @@ function fixOf(ports: readonly (string | number)[], isNamed: boolean): string {
   return isNamed ? change : `${change}, unless the container listens there without declaring it`;
 }
 
-function portText({ name, containerPort }: ReturnType<typeof listDeclaredPorts>[number]): string {
+function portText({ name, containerPort }: DeclaredPort): string {
   return typeof name === "string" ? `${name} ${containerPort}` : `${containerPort}`;
 }

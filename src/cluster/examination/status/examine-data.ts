@@ -7,10 +7,9 @@ import type { CastleContext } from "../../context/context.ts";
 import type { ClaimState } from "../../volumes/documents.ts";
 import { HOUR_MS } from "../../../support/units.ts";
 import type { Examination } from "../examination.ts";
-import { examineClaims } from "../examine/examine.ts";
+import { examineClaims, type FoundClaims } from "../examine/examine.ts";
 
 type ClaimProbes = Parameters<typeof examineClaims>[0];
-type FoundClaims = Awaited<ReturnType<typeof examineClaims>>;
 type ExaminedData = Pick<Examination, "backups" | "volumes">;
 
 /** The number of newest backups whose lists of volumes are read. */

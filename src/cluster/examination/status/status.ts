@@ -3,7 +3,7 @@ import { list } from "../../../clients/kubernetes/model/read.ts";
 import type { CallSettings, TalosClient } from "../../../clients/talos/client.ts";
 import { controlPlanes, apiAddress } from "../../../spec/control-planes.ts";
 import { needsAgent } from "../pod-network.ts";
-import { CastleError } from "../../../support/errors/castle-error.ts";
+import { CastleError, type HintedMessage } from "../../../support/errors/castle-error.ts";
 import { type KubernetesApi, withApi } from "../../../clients/kubernetes/api.ts";
 import { type AgentCount, readNetworkAgents } from "../../../clients/kubernetes/network-agents.ts";
 import { type ClusterNode, createClusterReader } from "../../../clients/kubernetes/cluster.ts";
@@ -41,7 +41,7 @@ export interface StatusSources {
 /** The current state of the cluster, from all sources in parallel. Those that do not respond are reported as unreachable. */
 export async function readCastleStatus(sources: StatusSources): Promise<CastleStatus> {
   const { castle } = sources;
-  const warnings = explainMissingCredentials(sources);
+  const warnings = [...explainMissingCredentials(sources)];
   const noteFailure = (error: unknown): undefined => {
     if (!isFailure(error)) throw error;
     warnings.unshift({ message: error.message, hint: error.hint ?? "castle doctor" });
@@ -108,7 +108,11 @@ export async function readCastleStatus(sources: StatusSources): Promise<CastleSt
 }
 
 /** Without credentials, no node can be asked. */
-export function explainMissingCredentials({ castle, credentials, kubeconfig }: StatusSources) {
+export function explainMissingCredentials({
+  castle,
+  credentials,
+  kubeconfig,
+}: StatusSources): readonly HintedMessage[] {
   if ((credentials ?? kubeconfig) !== undefined) return [];
   const message = `Cluster ${castle.name} has not been created yet, or its secret store lacks its credentials`;
   return [{ message, hint: MISSING_SECRETS_HINT }];

@@ -13,17 +13,24 @@ import { firstSuccess } from "../../../support/errors/first-success.ts";
 import type { CallSettings } from "../../../clients/talos/client.ts";
 import type { CastleRun } from "../castle-run.ts";
 import type { NodeClients } from "../node-clients.ts";
+import type { VotingMembers } from "../quorum/quorum-status.ts";
 
 /** Milliseconds for a control plane to report its members. */
 const ANSWER_TIMEOUT_MS = 3_000;
 
 /** The members that the cluster agrees on, and which of them are healthy according to their own nodes. */
-export type EtcdMembership = NonNullable<Awaited<ReturnType<typeof readEtcdMembership>>>;
+export interface EtcdMembership {
+  readonly electorate: VotingMembers;
+  readonly members: readonly EtcdMember[];
+}
 
 export type MembershipRun = Pick<CastleRun, "castle" | "signal">;
 
 /** @returns undefined if no control plane reports its members: there is no etcd, or it has no quorum */
-export async function readEtcdMembership(run: MembershipRun, clients: NodeClients) {
+export async function readEtcdMembership(
+  run: MembershipRun,
+  clients: NodeClients,
+): Promise<EtcdMembership | undefined> {
   const members = await readMembers(run, clients);
   if (members === undefined) return undefined;
   const healthyIds = await Promise.all([
@@ -42,7 +49,7 @@ export async function readEtcdMembership(run: MembershipRun, clients: NodeClient
 export async function readMembers(
   { castle, signal }: MembershipRun,
   clients: NodeClients,
-): Promise<EtcdMember[] | undefined> {
+): Promise<readonly EtcdMember[] | undefined> {
   const queries = controlPlanes(castle).map(async (node) =>
     etcdMembers(await clients.trusted(node), { signal, deadline: ANSWER_TIMEOUT_MS }),
   );

@@ -12,7 +12,7 @@ import { TalosClient } from "../../../clients/talos/client.ts";
 import { firmwareStates } from "../../../clients/talos/kinds.ts";
 import { getVersion } from "../../../clients/talos/machine.ts";
 import { queryMaintenance } from "../../../clients/talos/node-ownership.ts";
-import { findNodeLink, type Hardware } from "../../../clients/talos/physical-config.ts";
+import { findNodeLink, type Hardware, type NodeLink } from "../../../clients/talos/physical-config.ts";
 import { getResource } from "../../../clients/talos/resources.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { APID_PORT } from "../client-config.ts";
@@ -22,16 +22,27 @@ export type SurveyRun = Pick<CastleRun, "infrastructure" | "signal">;
 const QUERY_TIMEOUT_MS = 5_000;
 
 /** Whether a physical machine is in maintenance mode, has any configuration, or does not respond. */
-export async function probeMachine({ infrastructure, signal }: SurveyRun, { name, address }: CastleNode) {
+export async function probeMachine(
+  { infrastructure, signal }: SurveyRun,
+  { name, address }: CastleNode,
+): Promise<"silent" | "new" | "stranger"> {
   const endpoint = await infrastructure.reach(address, APID_PORT);
   return (await queryMaintenance({ endpoint, name }, { signal, deadline: QUERY_TIMEOUT_MS })).kind;
 }
 
 /** The hardware of a machine in maintenance mode. */
-type MachineSurvey = Awaited<ReturnType<typeof surveyMachine>>;
+interface MachineSurvey {
+  readonly disks: readonly BlockDevice[];
+  readonly link: NodeLink | undefined;
+  readonly architecture: string;
+  readonly secureBoot: boolean;
+}
 
 /** @throws CastleError talos/… */
-export async function surveyMachine({ infrastructure, signal }: SurveyRun, { name, address }: CastleNode) {
+export async function surveyMachine(
+  { infrastructure, signal }: SurveyRun,
+  { name, address }: CastleNode,
+): Promise<MachineSurvey> {
   const client = new TalosClient({ endpoint: await infrastructure.reach(address, APID_PORT), name });
   const [disks, link, { architecture }, firmware] = await Promise.all([
     listBlockDevices(client, { signal }),

@@ -48,21 +48,33 @@ export async function findBlockingBudgets(
 }
 
 /** A budget that covers pods of a node. */
-export type BudgetSummary = ReturnType<typeof summarizeBudget>;
+export interface BudgetSummary {
+  /** NAMESPACE/NAME, like the pods. */
+  readonly id: string;
+  readonly pods: readonly string[];
+  readonly state: string;
+  /** It belongs to a storage system, whose pods serve the volumes of other pods. */
+  readonly isStorage: boolean;
+}
 
-export function summarizeBudget(budget: Budget, pods: readonly Pod[]) {
+export function summarizeBudget(budget: Budget, pods: readonly Pod[]): BudgetSummary {
   const { currentHealthy, desiredHealthy } = budget.status;
   return {
-    /** NAMESPACE/NAME, like the pods. */
     id: formatId(budget),
     pods: pods.map(formatId),
     state: `${currentHealthy} healthy, ${desiredHealthy} required`,
-    /** It belongs to a storage system, whose pods serve the volumes of other pods. */
     isStorage: isStorage(budget),
   };
 }
 
-export type NodeBudget = Awaited<ReturnType<typeof listNodeBudgets>>[number];
+export interface NodeBudget extends BudgetSummary {
+  /** It belongs to castle's platform. */
+  readonly isOwn: boolean;
+  /** None of its pods is healthy, on any node. */
+  readonly isDown: boolean;
+  /** It is castle's own, and waiting does not help: no other node can run its pods, or none of them is healthy. */
+  readonly isFutile: boolean;
+}
 
 /** NAMESPACE/NAME of the budgets that have a healthy pod. */
 export async function listHealthyBudgets(api: Api, signal: AbortSignal): Promise<readonly string[]> {
@@ -71,7 +83,11 @@ export async function listHealthyBudgets(api: Api, signal: AbortSignal): Promise
 }
 
 /** The budgets of the pods that a drain has yet to evict. Storage comes last. */
-export async function listNodeBudgets(api: Api, node: string, signal: AbortSignal) {
+export async function listNodeBudgets(
+  api: Api,
+  node: string,
+  signal: AbortSignal,
+): Promise<readonly NodeBudget[]> {
   const { budgets, nodes, pods } = await readBudgets(api, signal, node);
   return budgets
     .toSorted((one, other) => Number(isStorage(one)) - Number(isStorage(other)))
@@ -81,12 +97,9 @@ export async function listNodeBudgets(api: Api, node: string, signal: AbortSigna
       const { currentHealthy, expectedPods } = budget.status;
       return {
         ...summarizeBudget(budget, covered),
-        /** It belongs to castle's platform. */
         isOwn: isOwn(budget),
         // A budget expects no pods until Kubernetes has counted them.
-        /** None of its pods is healthy, on any node. */
         isDown: currentHealthy === 0 && expectedPods > 0,
-        /** It is castle's own, and waiting does not help: no other node can run its pods, or none of them is healthy. */
         isFutile: isOwn(budget) && (currentHealthy === 0 || covered.every((pod) => isStranded(pod, nodes))),
       };
     });

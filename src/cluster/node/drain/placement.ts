@@ -9,9 +9,13 @@ import { MAINTENANCE_ANNOTATION } from "../../infrastructure/maintenance.ts";
 type Volume = ObjectOf<typeof PersistentVolumes>;
 
 /** What decides where pods can run. */
-export type Placement = Awaited<ReturnType<typeof readPlacement>>;
+export interface Placement {
+  readonly pods: readonly Pod[];
+  readonly nodes: readonly Node[];
+  readonly volumes: readonly Volume[];
+}
 
-export async function readPlacement(api: Api, signal: AbortSignal) {
+export async function readPlacement(api: Api, signal: AbortSignal): Promise<Placement> {
   const [pods, nodes, volumes] = await Promise.all([
     list(api, Pods, { fieldSelector: UNFINISHED, signal }),
     list(api, Nodes, { signal }),

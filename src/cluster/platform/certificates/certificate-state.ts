@@ -43,8 +43,19 @@ interface ReadOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+export interface ClusterCertificates {
+  /** The site certificates, in spec order. */
+  readonly sites: readonly CertificateState[];
+  /** Sorted by their Secrets. */
+  readonly own: readonly OwnCertificate[];
+}
+
 /** The state and issuer of every certificate. @throws CastleError kubernetes/… */
-export async function readCertificates(api: Api, castle: Castle, { now, signal }: ReadOptions) {
+export async function readCertificates(
+  api: Api,
+  castle: Castle,
+  { now, signal }: ReadOptions,
+): Promise<ClusterCertificates> {
   const found = await readProgress(api, signal);
   const sites = describeSites(castle, found, now);
   const ofSites = new Set(sites.map(({ secret }) => secret));
@@ -57,9 +68,7 @@ export async function readCertificates(api: Api, castle: Castle, { now, signal }
     return issuer === undefined ? one : { ...one, issuer };
   };
   return {
-    /** The site certificates, in spec order. */
     sites: await Promise.all(sites.map(nameIssuer)),
-    /** Sorted by their Secrets. */
     own: await Promise.all(own.map(nameIssuer)),
   };
 }

@@ -66,8 +66,14 @@ export function isIssuedBy({ chain }: Pick<Certificate, "chain">, roots: string)
   );
 }
 
+export interface TlsContent {
+  readonly chain: string;
+  readonly key: string;
+  readonly annotations: Record<string, string>;
+}
+
 /** The PEM in a TLS Secret, with its annotations. The Secret of a certificate that was never issued may hold anything. */
-export function parseTlsSecret(secret: ObjectOf<typeof Secrets> | undefined) {
+export function parseTlsSecret(secret: ObjectOf<typeof Secrets> | undefined): TlsContent | undefined {
   if (secret === undefined) return undefined;
   const { "tls.crt": chain, "tls.key": key } = decodeSecret(secret);
   if (chain === undefined || key === undefined) return undefined;

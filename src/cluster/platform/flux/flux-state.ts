@@ -14,7 +14,16 @@ import { type Api, tryList } from "../../../clients/kubernetes/model/read.ts";
 import { FLUX_NAMESPACE } from "../../../manifests/platform/flux-controller.ts";
 import { KEPT_SYNC_NAME, SYNC_NAME } from "../../../manifests/platform/flux-sync.ts";
 
-export type FluxSource = ReturnType<typeof assessSource>;
+export interface FluxSource {
+  /** The fetched revision, BRANCH@sha1:COMMIT. */
+  readonly revision: string | undefined;
+  /** The time of the fetch, ISO 8601. */
+  readonly fetchedAt: string | undefined;
+  /** The last request that was handled. */
+  readonly handled: string | undefined;
+  readonly verdict: Verdict;
+  readonly isSuspended: boolean;
+}
 
 export interface FluxComponent {
   /** The last applied revision. */
@@ -69,14 +78,11 @@ function assessSources(repositories: readonly GitRepository[]): FluxState["sourc
   );
 }
 
-function assessSource(repository: GitRepository) {
+function assessSource(repository: GitRepository): FluxSource {
   const { artifact, lastHandledReconcileAt } = repository.status;
   return {
-    /** The fetched revision, BRANCH@sha1:COMMIT. */
     revision: artifact?.revision,
-    /** The time of the fetch, ISO 8601. */
     fetchedAt: artifact?.lastUpdateTime,
-    /** The last request that was handled. */
     handled: lastHandledReconcileAt,
     verdict: assessAttempt(repository),
     isSuspended: repository.spec.suspend,

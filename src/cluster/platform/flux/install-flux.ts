@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import pMap from "p-map";
 import { z } from "zod";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
-import { applyObjects, PARALLEL_CALLS } from "../../../clients/kubernetes/apply.ts";
+import { applyObjects, PARALLEL_CALLS, type Applied } from "../../../clients/kubernetes/apply.ts";
 import { type KubernetesObject, objectName } from "../../../clients/kubernetes/object.ts";
 import { waitForNames, waitForPodNetwork } from "../../../clients/kubernetes/pod-network.ts";
 import { Resources } from "../../../clients/kubernetes/resources.ts";
@@ -25,6 +25,16 @@ interface Bootstrap {
   readonly checkMove?: () => Promise<void>;
 }
 
+export interface FluxInstallation {
+  /** How many objects were missing. */
+  readonly installed: number;
+  /**
+   * Creates the missing Kustomizations. One that Flux sees before its source is fetched is applied twice: when the
+   * source is ready, and again for the attempt that failed.
+   */
+  readonly startComponents: () => Promise<readonly Applied[]>;
+}
+
 /**
  * Installs Flux if it is missing, and points it to the repository. Existing objects stay as they are, because Flux
  * updates itself from its own folder. Only a new address or path of the repository has to be changed from outside.
@@ -36,7 +46,7 @@ export async function installFlux(
   api: KubernetesApi,
   bootstrap: Bootstrap,
   nodes: Promise<unknown>,
-) {
+): Promise<FluxInstallation> {
   const installed = new Set<string>();
   await withApiRetry(run, () => applyMissing(api, bootstrap, { ...run, nodes, installed }));
   const held = bootstrap.flux.filter(
@@ -44,12 +54,7 @@ export async function installFlux(
   );
   const options = { force: true, fieldManager: FLUX_MANAGER, signal: run.signal };
   return {
-    /** How many objects were missing. */
     installed: installed.size,
-    /**
-     * Creates the missing Kustomizations. One that Flux sees before its source is fetched is applied twice: when the
-     * source is ready, and again for the attempt that failed.
-     */
     startComponents: () => withApiRetry(run, () => applyObjects(api, held, options)),
   };
 }

@@ -1,11 +1,11 @@
-import { Kustomizations } from "../../../clients/flux/model.ts";
+import { Kustomizations, type Kustomization } from "../../../clients/flux/model.ts";
 import type { Repository } from "../../../clients/git/repository.ts";
 import type { TreeEntry } from "../../../clients/git/tree-entry.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { formatId } from "../../../clients/kubernetes/model/meta.ts";
 import type { Container } from "../../../clients/kubernetes/model/pod.ts";
 import { list, listIfServed } from "../../../clients/kubernetes/model/read.ts";
-import { Deployments } from "../../../clients/kubernetes/model/workload.ts";
+import { Deployments, type Deployment } from "../../../clients/kubernetes/model/workload.ts";
 import { appsFolder, listTrees } from "../../../manifests/platform/app-names.ts";
 import { FLUX_NAMESPACE } from "../../../manifests/platform/flux-controller.ts";
 import { FLUX_EXTRAS, listExtraControllers } from "../../../manifests/platform/flux-extras.ts";
@@ -84,10 +84,13 @@ function keep(name: string, reason: string, deployment = `${FLUX_NAMESPACE}/${na
   return { name, deployment, reason };
 }
 
-type Cluster = NonNullable<Awaited<ReturnType<typeof readCluster>>>;
+interface Cluster {
+  readonly deployments: readonly Deployment[];
+  readonly kustomizations: readonly Kustomization[];
+}
 
 /** Undefined: the cluster has no Flux yet. */
-async function readCluster(api: KubernetesApi, signal: AbortSignal) {
+async function readCluster(api: KubernetesApi, signal: AbortSignal): Promise<Cluster | undefined> {
   const [deployments, kustomizations] = await Promise.all([
     list(api, Deployments, { signal }),
     listIfServed(api, Kustomizations, { signal }),

@@ -69,9 +69,12 @@ async function readPush(tip: RepositoryTip | undefined, revision: string | undef
     : { paths: await repository.changedFiles(commit, tip.commit), isFetched: false };
 }
 
-type RepositoryTip = NonNullable<Awaited<ReturnType<typeof readTip>>>;
+interface RepositoryTip {
+  readonly repository: Repository;
+  readonly commit: string;
+}
 
-async function readTip(opening: Promise<Repository>) {
+async function readTip(opening: Promise<Repository>): Promise<RepositoryTip | undefined> {
   try {
     const repository = await opening;
     const { commit } = await repository.fetchTip();

@@ -12,12 +12,19 @@ import { findImagePlace } from "./manifests.ts";
 
 type TipRun = Pick<CastleRun, "castle" | "home" | "infrastructure" | "store" | "signal">;
 
+export interface GitTip {
+  /** BRANCH@sha1:COMMIT, as Flux calls it; undefined: the repository is empty. */
+  readonly revision: string | undefined;
+  /** The image in each site's manifest, NAME:TAG@DIGEST, by the site's name. */
+  readonly images: ReadonlyMap<string, string>;
+}
+
 /**
  * Reads the tip of the repository through its own local copy, so that it does not disturb an operation that uses
  * castle's.
  * @throws CastleError gitops/…, lifecycle/not-raised
  */
-export async function readGitTip(run: TipRun, environment: Environment) {
+export async function readGitTip(run: TipRun, environment: Environment): Promise<GitTip> {
   const { castle, home } = run;
   const { gitops, sites = [] } = castle;
   if (gitops === undefined) throw new Error("expected gitops to be configured");
@@ -36,9 +43,7 @@ export async function readGitTip(run: TipRun, environment: Environment) {
     return found === undefined ? [] : [[name, found] as const];
   });
   return {
-    /** BRANCH@sha1:COMMIT, as Flux calls it; undefined: the repository is empty. */
     revision: tip.commit === undefined ? undefined : `${gitops.branch}@sha1:${tip.commit}`,
-    /** The image in each site's manifest, NAME:TAG@DIGEST, by the site's name. */
     images: new Map(images),
   };
 }

@@ -43,6 +43,7 @@ import { findStoppedAlerts } from "./stopped-alerts.ts";
 import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
 import { assertNoForeignFlux, findForeignFlux } from "../flux/foreign-flux.ts";
 import type { PreviousPath } from "./documents.ts";
+import type { ImagePlace } from "../../../clients/git/edit/image-place.ts";
 
 /** The platform for this spec and infrastructure. */
 export interface PlatformManifests {
@@ -220,6 +221,10 @@ export function preserveReleases(castle: Castle): PreservedParts {
 }
 
 /** Undefined: the file has no such image, or none that castle may edit. */
-export function findImagePlace(file: YamlFile, name: string, isOurs: (name: string) => boolean) {
+export function findImagePlace(
+  file: YamlFile,
+  name: string,
+  isOurs: (name: string) => boolean,
+): ImagePlace | undefined {
   return tryOrIgnore(() => findImage([file], { name, isOurs }));
 }

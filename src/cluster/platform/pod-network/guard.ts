@@ -1,11 +1,14 @@
 import { parseAllDocuments } from "yaml";
 import type { Keys } from "../../../clients/etcd/history.ts";
-import { CastleError } from "../../../support/errors/castle-error.ts";
+import { CastleError, type HintedMessage } from "../../../support/errors/castle-error.ts";
 import type { Castle, Network } from "../../../spec/castle.ts";
 import { CILIUM_MARK } from "../../../clients/talos/patches.ts";
 
 /** Why `up` must stop, if it must. @param configs the active machine configurations of control planes */
-export function findCniChange({ name, network }: Castle, configs: readonly string[]) {
+export function findCniChange(
+  { name, network }: Castle,
+  configs: readonly string[],
+): HintedMessage | undefined {
   const running = configs.flatMap((config) => readCni(config) ?? []);
   if (running.length === 0 || running.includes(network.cni)) return undefined;
   return {

@@ -56,7 +56,11 @@ export async function installPodNetwork(run: InstallRun, cluster: Cluster): Prom
 }
 
 /** Applies the objects of known kinds, then the chart, and then the other objects. */
-export async function applyBootstrap(run: InstallRun, cluster: Cluster, { manifests, chart }: Bootstrap) {
+export async function applyBootstrap(
+  run: InstallRun,
+  cluster: Cluster,
+  { manifests, chart }: Bootstrap,
+): Promise<void> {
   const { signal } = run;
   // Flux and Argo CD take over kubectl's fields.
   const apply = (objects: Bootstrap["manifests"]) =>

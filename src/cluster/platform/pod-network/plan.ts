@@ -6,7 +6,7 @@ import { PARALLEL_CALLS } from "../../../clients/kubernetes/apply.ts";
 import { readRevision } from "../../../clients/kubernetes/helm.ts";
 import { decodeSecret, Secrets } from "../../../clients/kubernetes/model/core.ts";
 import { type Metadata, objectShape } from "../../../clients/kubernetes/model/meta.ts";
-import { find, listMetadata } from "../../../clients/kubernetes/model/read.ts";
+import { find, listMetadata, type ObjectHeader } from "../../../clients/kubernetes/model/read.ts";
 import { DaemonSets, Deployments } from "../../../clients/kubernetes/model/workload.ts";
 import { readNetworkAgents } from "../../../clients/kubernetes/network-agents.ts";
 import { readIfExists } from "../../../clients/kubernetes/read-resource.ts";
@@ -151,7 +151,7 @@ export function readObjects(
   api: KubernetesApi,
   manifests: readonly BootstrapManifest[],
   signal: AbortSignal,
-) {
+): Promise<readonly (ObjectHeader | undefined)[]> {
   const resources = new Resources(api);
   return pMap(
     manifests,

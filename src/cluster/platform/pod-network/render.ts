@@ -6,8 +6,13 @@ import { findBootstrap } from "./plan.ts";
 /** Kubernetes and Helm read YAML 1.1. */
 const format = (value: unknown) => stringify(value, { compat: "yaml-1.1" });
 
+export interface RenderedBootstrap {
+  readonly files: ReadonlyMap<string, string>;
+  readonly commands: readonly string[];
+}
+
 /** The files of the pod network and of `bootstrap`, and the commands that install them by hand. */
-export function renderBootstrap(castle: Castle) {
+export function renderBootstrap(castle: Castle): RenderedBootstrap {
   const entries = [
     renderEntry("network/", findBootstrap(castle)),
     ...(castle.bootstrap ?? []).map((entry, index) => {

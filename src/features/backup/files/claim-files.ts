@@ -22,8 +22,14 @@ const nodeShape = z.object({
 });
 const TYPES: Record<string, BackupFile["type"]> = { file: "file", dir: "folder", symlink: "link" };
 
+export interface FileListing {
+  readonly source: string;
+  readonly entry: BackupFile;
+  readonly found: readonly BackupFile[];
+}
+
 /** Finds a path in a claim, and lists it if it is a folder. The path is no pattern, and links are not followed. */
-export async function listFiles(claim: OpenedClaim, given: string, recursive: boolean) {
+export async function listFiles(claim: OpenedClaim, given: string, recursive: boolean): Promise<FileListing> {
   const { copy } = claim;
   // Every release has used this folder in its snapshots, for every storage class.
   const root = volumePath(parseHeldClaim(copy));
@@ -48,11 +54,25 @@ export async function listFiles(claim: OpenedClaim, given: string, recursive: bo
   });
 }
 
+export interface Extraction {
+  readonly path: string;
+  readonly target: string;
+  readonly dryRun: boolean;
+  readonly files: number;
+  readonly bytes: number;
+  readonly skipped: readonly string[];
+}
+
 /**
  * Copies a file or folder into `folder`, under its own name. restic writes to a new private folder, where it meets no link
  * or file of the user's. The result then gets its name in one step.
  */
-export async function extractFiles(claim: OpenedClaim, path: string, folder: string, dryRun: boolean) {
+export async function extractFiles(
+  claim: OpenedClaim,
+  path: string,
+  folder: string,
+  dryRun: boolean,
+): Promise<Extraction> {
   const { source, entry, found } = await listFiles(claim, path, true);
   const name = posix.basename(source);
   const target = join(folder, name);

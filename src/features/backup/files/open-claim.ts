@@ -20,6 +20,8 @@ import { exists } from "../../../support/exists.ts";
 import { listCandidates } from "./list-candidates.ts";
 import { selectHeld } from "../../../cluster/backup/restore/find-claim-backup.ts";
 import { openListing } from "../list-backups.ts";
+import type { VolumeRepository } from "../../../cluster/backup/volumes/repository.ts";
+import type { StoredCopy } from "../../../cluster/backup/files/kept-copies.ts";
 
 export interface ClaimOptions {
   readonly file: string;
@@ -27,10 +29,18 @@ export interface ClaimOptions {
   readonly backup?: string;
 }
 
-export type OpenedClaim = Awaited<ReturnType<typeof openClaim>>;
+export interface OpenedClaim extends HostContext {
+  readonly copy: StoredCopy;
+  readonly repository: VolumeRepository;
+  readonly restic: string;
+}
 
 /** Opens a claim's snapshot for restic on this machine. It needs only the identity and the backups. */
-export async function openClaim(context: HostContext, claim: string, options: ClaimOptions) {
+export async function openClaim(
+  context: HostContext,
+  claim: string,
+  options: ClaimOptions,
+): Promise<OpenedClaim> {
   const { backup = "newest" } = options;
   const location = (await findBackupFile(context, backup)) ?? (await findStored(context, backup, options));
   const { storage, name } = location;

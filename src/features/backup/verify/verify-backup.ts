@@ -9,6 +9,7 @@ import {
   readBackups,
   removeProof,
   writeProof,
+  type Drill,
 } from "../../../cluster/backup/files/stored-backups.ts";
 import { type BackupLocation, readBackup } from "../../../cluster/backup/find-backups.ts";
 import type { CastleContext, HostContext } from "../../../cluster/context/context.ts";
@@ -63,7 +64,9 @@ export type PlanDrill = (
 ) => Promise<() => Promise<{ readonly applications: readonly DrilledApplication[] }>>;
 
 /** A drill in which no application started with its data has shown nothing, so it fails. */
-export function summarizeDrill(applications: readonly DrilledApplication[]) {
+export function summarizeDrill(
+  applications: readonly DrilledApplication[],
+): Pick<Drill, "passed" | "total" | "others"> {
   const others = applications.flatMap(({ name, outcome }) => (outcome === "started" ? [] : name));
   const total = applications.length;
   return {

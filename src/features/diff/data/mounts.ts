@@ -5,7 +5,17 @@ import { readPodSpec } from "../rules/images.ts";
 
 export const CLAIM = "PersistentVolumeClaim";
 
-export type Mount = ReturnType<typeof listMounts>[number];
+export interface Mount {
+  readonly workload: Manifest;
+  /** The item of the pod's `volumes`. */
+  readonly volume: unknown;
+  /** For a claim template, that of the first replica. */
+  readonly claim: Manifest | undefined;
+  /** In the container. Empty for a claim that no container mounts. */
+  readonly path: string;
+  readonly subPath: string;
+  readonly isReadOnly: boolean;
+}
 
 /** A claim that a workload creates or refers to. */
 export function buildClaim({ namespace, origin }: Manifest, name: string, body: unknown = {}): Manifest {
@@ -17,7 +27,7 @@ export function readLastingPod(workload: Manifest): unknown {
   return workload.kind === "Job" ? undefined : readPodSpec(workload);
 }
 
-export function listMounts(workload: Manifest) {
+export function listMounts(workload: Manifest): readonly Mount[] {
   const pod = readLastingPod(workload);
   if (pod === undefined) return [];
   const start = Number(selectValues(workload.body, "spec.ordinals.start")[0] ?? 0);
@@ -41,11 +51,8 @@ export function listMounts(workload: Manifest) {
       const path = selectString(use, "mountPath") ?? selectString(use, "devicePath");
       return {
         workload,
-        /** The item of the pod's `volumes`. */
         volume,
-        /** For a claim template, that of the first replica. */
         claim,
-        /** In the container. Empty for a claim that no container mounts. */
         path: path === undefined ? "" : posix.resolve("/", path),
         subPath: selectString(use, "subPath") ?? selectString(use, "subPathExpr") ?? "",
         isReadOnly: isTrue(use, "readOnly") || isTrue(volume, "persistentVolumeClaim.readOnly"),

@@ -10,7 +10,7 @@ const MAX_REPLICAS = 100;
 /** One side of a change. */
 export class Tree {
   readonly owners: readonly Owner[];
-  readonly applied: ReturnType<typeof indexObjects>;
+  readonly applied: ReadonlyMap<string, { readonly object: Manifest; readonly owner: Owner }>;
   /** With the claims that StatefulSets create. */
   readonly objects: ReadonlyMap<string, Manifest>;
   readonly mounts: readonly Mount[];

@@ -17,11 +17,28 @@ export const ADMISSION_RULES = [
   },
 ];
 
+export interface AdmissionReview {
+  readonly apiVersion: string;
+  readonly kind: string;
+  readonly response: {
+    readonly uid: string;
+    readonly allowed: boolean;
+    readonly status?: { readonly code: number; readonly message: string };
+    readonly patchType?: string;
+    /** A JSON patch, in Base64. */
+    readonly patch?: string;
+  };
+}
+
 /**
  * Answers an AdmissionReview of the twin. Flux would revert edits to the objects themselves.
  * @param released the owners that Flux may reconcile now
  */
-export function reviewAdmission(review: unknown, scope: Scope, released: ReadonlySet<string>) {
+export function reviewAdmission(
+  review: unknown,
+  scope: Scope,
+  released: ReadonlySet<string>,
+): AdmissionReview {
   const object = copyFields(asMapping(getAt(review, "request.object")));
   const spec =
     object["kind"] === "PersistentVolume"

@@ -19,8 +19,14 @@ function resolveReference(from: Manifest, reference: unknown) {
   };
 }
 
+export interface SourceReference {
+  readonly kind: string;
+  readonly namespace: string;
+  readonly name: string;
+}
+
 /** The object whose artifact a Kustomization or HelmRelease reads. */
-export function findSource(manifest: Manifest) {
+export function findSource(manifest: Manifest): SourceReference {
   const { body, namespace, name } = manifest;
   const reference = getAt(body, "spec.sourceRef") ?? getAt(body, "spec.chartRef");
   if (reference !== undefined) return resolveReference(manifest, reference);

@@ -4,7 +4,7 @@ import { defineKind } from "../../../clients/kubernetes/model/kind.ts";
 import { type Api, find } from "../../../clients/kubernetes/model/read.ts";
 import { patchObject } from "../../../clients/kubernetes/model/write.ts";
 import { sha256 } from "../../../support/sha256.ts";
-import type { findSource } from "./owners.ts";
+import type { SourceReference } from "./owners.ts";
 import type { TwinServers } from "./servers.ts";
 
 /**
@@ -25,7 +25,7 @@ export class TwinSources {
   }
 
   /** Does nothing while the source does not exist. */
-  async publish(source: ReturnType<typeof findSource>, archive: Buffer, signal: AbortSignal): Promise<void> {
+  async publish(source: SourceReference, archive: Buffer, signal: AbortSignal): Promise<void> {
     const key = { ...source, signal };
     for (const version of ["v1", "v1beta2"]) {
       const kind = {

@@ -37,6 +37,11 @@ interface RenderOptions {
 /** Variables that define each other never settle. */
 const MAX_PASSES = 20;
 
+export interface RenderedTrees {
+  readonly clusters: readonly RenderedCluster[];
+  readonly sources: readonly [SourceFiles, SourceFiles];
+}
+
 /**
  * Renders both trees. Every owner starts as a draft. Those that differ between the trees, and those that the difference
  * can reach, are then rendered with the real programs, until nothing more differs.
@@ -45,7 +50,7 @@ export async function renderTrees(
   { before, after, changed }: TreePair,
   tools: RenderTools,
   { parsed = new Map(), isWanted = () => true }: RenderOptions = {},
-) {
+): Promise<RenderedTrees> {
   const open = (root: string) => new SourceFiles(".", root, { parsed });
   const sources = [open(before), open(after)] as const;
   const builders = sources.map((files) => new Builder(files, changed, tools));

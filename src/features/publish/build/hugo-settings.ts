@@ -2,13 +2,20 @@ import { readdir, readFile, mkdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 
 /** The settings from `hugo config` that castle needs. */
-export type HugoSettings = ReturnType<typeof parseHugoSettings>;
+export interface HugoSettings {
+  readonly baseurl: string;
+  readonly builddrafts: boolean;
+  readonly buildfuture: boolean;
+  readonly buildexpired: boolean;
+  /** Always empty with an old Hugo. */
+  readonly languages: readonly string[];
+}
 
 /**
  * Parses `baseurl = "…"` line by line, because old versions of Hugo do not support `--format json`.
  * @param output of `hugo config`; a launcher may print lines before it
  */
-export function parseHugoSettings(output: string) {
+export function parseHugoSettings(output: string): HugoSettings {
   const value = (key: string) => new RegExp(`^${key} = (.*?)\\s*$`, "im").exec(output)?.[1] ?? "";
   const isOn = (key: string) => value(key) === "true";
   return {
@@ -16,7 +23,6 @@ export function parseHugoSettings(output: string) {
     builddrafts: isOn("builddrafts"),
     buildfuture: isOn("buildfuture"),
     buildexpired: isOn("buildexpired"),
-    /** Always empty with an old Hugo. */
     languages: [...output.matchAll(/^\s*\[languages\.([^\].]+)\]/gm)].map(([, name = ""]) => name),
   };
 }

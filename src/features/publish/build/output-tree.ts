@@ -20,7 +20,14 @@ export interface OutputFile extends ReleaseFile {
 }
 
 /** The checked output of a site's program, sorted by path in byte order. */
-export type OutputTree = ReturnType<typeof readOutput>;
+export interface OutputTree {
+  readonly folder: string;
+  readonly files: readonly OutputFile[];
+  /** Links with a target inside the site. */
+  readonly links: FoundOutput["links"];
+  /** Warnings about files that were left out, and about folders that differ only in case. */
+  readonly warnings: readonly string[];
+}
 
 interface OutputOptions {
   readonly folder: string;
@@ -39,7 +46,7 @@ interface OutputOptions {
  * longer than reading.
  * @throws CastleError build/secret, build/hidden-file, build/unsafe-file, build/case-collision, build/machine-path
  */
-export function readOutput(options: OutputOptions) {
+export function readOutput(options: OutputOptions): OutputTree {
   const { folder, machinePaths } = options;
   const found: FoundOutput = { files: [], links: [], hidden: [], problems: [] };
   // A missing folder is reported later, as a site without pages.
@@ -69,9 +76,7 @@ export function readOutput(options: OutputOptions) {
   return {
     folder,
     files: files.toSorted(byPath),
-    /** Links with a target inside the site. */
     links: found.links.toSorted(byPath),
-    /** Warnings about files that were left out, and about folders that differ only in case. */
     warnings: [
       ...warn("Hidden files are not served and were left out", hidden),
       ...warn("These settings for other hosts have no effect and were left out", hostFiles),

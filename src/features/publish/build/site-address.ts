@@ -3,13 +3,20 @@ import { dirname, join } from "node:path";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 
 /** The address that a site is built for. */
-type PageAddress = ReturnType<typeof parseBaseURL>;
+interface PageAddress {
+  /** As in the site's configuration. */
+  readonly baseURL: string;
+  /** Undefined if links have no host. */
+  readonly host: string | undefined;
+  /** Decoded, without slashes at its ends; empty for the host's root. */
+  readonly folder: string;
+}
 
 /** Placeholder host for relative addresses. */
 export const ANY_HOST = "any-host.invalid";
 
 /** @throws CastleError build/base-url for an address that browsers would take for a relative one */
-export function parseBaseURL(baseURL: string) {
+export function parseBaseURL(baseURL: string): PageAddress {
   const isRelative = !/^(?:[a-z][a-z0-9+.-]*:)?\/\//i.test(baseURL);
   const parsed = URL.canParse(baseURL, `http://${ANY_HOST}/`)
     ? new URL(baseURL, `http://${ANY_HOST}/`)
@@ -22,11 +29,8 @@ export function parseBaseURL(baseURL: string) {
     });
   }
   return {
-    /** As in the site's configuration. */
     baseURL,
-    /** Undefined if links have no host. */
     host: isRelative ? undefined : parsed.hostname,
-    /** Decoded, without slashes at its ends; empty for the host's root. */
     folder: decodeURIComponent(parsed.pathname).replaceAll(/^\/+|\/+$/g, ""),
   };
 }
@@ -103,8 +107,13 @@ export async function assertSiteHost(
   });
 }
 
+export interface PageReference {
+  readonly page: string;
+  readonly address: string;
+}
+
 /** The first address of that host that a browser would load or open, by the name of the page. */
-export async function findReference(output: string, host: string) {
+export async function findReference(output: string, host: string): Promise<PageReference | undefined> {
   const names = await readdir(output, { recursive: true });
   const tag = /<(?:a|area|audio|form|iframe|img|input|link|script|source|track|video)\b[^>]*>/gi;
   const address = new RegExp(

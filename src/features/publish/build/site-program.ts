@@ -81,12 +81,17 @@ interface SiteProgram {
 const PROGRAM_TIMEOUT_MS = 600_000;
 const MAX_ERROR_LINES = 12;
 
+export interface ProgramOutput {
+  readonly all: string;
+  readonly stdout: string;
+}
+
 /**
  * Runs the program that builds the pages.
  * @returns both streams in order, and standard output alone
  * @throws CastleError build/failed with its own words, build/timed-out, command/missing, command/interrupted
  */
-export async function runSiteProgram({ file, args, tree, env, signal }: SiteProgram) {
+export async function runSiteProgram({ file, args, tree, env, signal }: SiteProgram): Promise<ProgramOutput> {
   try {
     const done = await execa(file, args, {
       cwd: tree,

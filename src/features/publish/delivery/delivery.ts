@@ -13,7 +13,7 @@ import type { SiteEndpoint } from "./site-endpoint.ts";
  */
 export type Ancestry = (one: string, other: string) => Promise<"ancestor" | "other" | "unknown">;
 
-interface DeliverySite {
+export interface DeliverySite {
   readonly name: string;
   readonly host: string;
   /** As in the spec and the manifests, without tag. */

@@ -38,10 +38,18 @@ export interface FluxSync {
 }
 
 /** All sources and Kustomizations of a cluster. */
-export type FluxObjects = Awaited<ReturnType<typeof readFluxObjects>>;
+export interface FluxObjects {
+  readonly sources: readonly GitRepository[];
+  readonly kustomizations: readonly Kustomization[];
+  /** The GitRepository that follows the manifests; by default castle finds it by URL and branch. */
+  readonly configured: DeliveryCluster["source"];
+}
 
 /** Empty for a cluster without Flux. @throws CastleError kubernetes/unreachable, kubernetes/refused */
-export async function readFluxObjects({ api, source: configured }: DeliveryCluster, signal: AbortSignal) {
+export async function readFluxObjects(
+  { api, source: configured }: DeliveryCluster,
+  signal: AbortSignal,
+): Promise<FluxObjects> {
   const [sources = [], kustomizations = []] = await Promise.all([
     listIfServed(api, GitRepositories, { signal }),
     listIfServed(api, Kustomizations, { signal }),
@@ -49,7 +57,6 @@ export async function readFluxObjects({ api, source: configured }: DeliveryClust
   return {
     sources,
     kustomizations,
-    /** The GitRepository that follows the manifests; by default castle finds it by URL and branch. */
     configured,
   };
 }

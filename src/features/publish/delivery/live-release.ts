@@ -16,10 +16,27 @@ import { openSource, type SourceAccess } from "../source/source-repository.ts";
 import type { Ancestry, Delivery } from "./delivery.ts";
 
 /** The live release, and where the manifests name it. */
-export type LiveRelease = Awaited<ReturnType<typeof readLiveRelease>>;
+export interface LiveRelease {
+  readonly place: ImagePlace;
+  readonly file: YamlFile;
+  /** All files that were searched. */
+  readonly files: readonly YamlFile[];
+  /** The placeholder page from before the first release is live. */
+  readonly isPlaceholder: boolean;
+  /** The release's tag; undefined for the placeholder, or if the manifest only has a digest. */
+  readonly tag: string | undefined;
+  readonly digest: string | undefined;
+  /** The site's commit, if the tag contains it. */
+  readonly commit: string | undefined;
+  /** Places with an image policy of Flux for this image. */
+  readonly watched: readonly ImagePlace[];
+}
 
 /** @throws CastleError gitops/image-missing, gitops/image-ambiguous, gitops/image-unwritable, publish/static-tag */
-export async function readLiveRelease({ site, manifests }: Pick<Delivery, "site" | "manifests">, tip: Tip) {
+export async function readLiveRelease(
+  { site, manifests }: Pick<Delivery, "site" | "manifests">,
+  tip: Tip,
+): Promise<LiveRelease> {
   const placeholder = manifests.isPlaceholder ?? (() => false);
   const wanted: WantedImage = {
     name: site.image,
@@ -36,17 +53,12 @@ export async function readLiveRelease({ site, manifests }: Pick<Delivery, "site"
   return {
     place,
     file,
-    /** All files that were searched. */
     files,
-    /** The placeholder page from before the first release is live. */
     isPlaceholder,
-    /** The release's tag; undefined for the placeholder, or if the manifest only has a digest. */
     tag,
     digest: isPlaceholder ? undefined : place.digest,
     // Manifests may have zeros before the first release.
-    /** The site's commit, if the tag contains it. */
     commit: /-0+$/.test(tag ?? "") ? undefined : parseReleaseTag(site.name, tag ?? ""),
-    /** Places with an image policy of Flux for this image. */
     watched: findWatchedPlaces(files, wanted),
   };
 }

@@ -7,12 +7,22 @@ import {
 import type { Tip } from "../../../clients/git/repository.ts";
 import { releaseTag, type SourceFacts } from "../release.ts";
 import type { Delivery, ReleaseName } from "./delivery.ts";
-import { readFluxObjects, waitForFluxSync } from "./flux-sync.ts";
+import { readFluxObjects, waitForFluxSync, type FluxSync } from "./flux-sync.ts";
 import { assertForward, type LiveRelease, readLiveRelease } from "./live-release.ts";
 import type { DeliveryRun } from "./run.ts";
 
 /** The state before any change. */
-export type PreflightResult = Awaited<ReturnType<typeof runPreflight>>;
+export interface PreflightResult {
+  readonly live: LiveRelease;
+  /** The manifests' commit with that release; undefined if the repository is empty. */
+  readonly tip: string | undefined;
+  readonly sync: FluxSync | undefined;
+  /** This commit's release, if it is live and the registry has it: there is nothing to build. */
+  readonly current: ReleaseName | undefined;
+  readonly warnings: readonly string[];
+  /** For display. */
+  readonly detail: string;
+}
 
 export interface PreflightOptions {
   readonly source: SourceFacts;
@@ -33,7 +43,7 @@ export async function runPreflight(
   delivery: Delivery,
   run: DeliveryRun,
   { source, tip: fetched, pushOnly = false }: PreflightOptions,
-) {
+): Promise<PreflightResult> {
   const { registry, image, site, manifests, cluster, signal } = delivery;
   const { commit } = source;
   const tag = releaseTag(site.name, commit);
@@ -69,13 +79,10 @@ export async function runPreflight(
   const found = await forward.then(() => sync);
   return {
     live: place,
-    /** The manifests' commit with that release; undefined if the repository is empty. */
     tip: place.tip,
     sync: found,
-    /** This commit's release, if it is live and the registry has it: there is nothing to build. */
     current: isCurrentRelease(place, release) ? release : undefined,
     warnings: [...source.warnings, ...automationWarnings(place, pushOnly), ...(found?.warnings ?? [])],
-    /** For people. */
     detail: place.isPlaceholder ? "nothing is live yet" : `current release: ${place.tag ?? place.digest}`,
   };
 }

@@ -8,8 +8,13 @@ import { trackRelease, waitForKustomizations, waitForSource } from "./reconcile.
 import { readReleaseFacts, type ReleaseFacts } from "./release-facts.ts";
 import { type RolledOutWorkload, waitForRollout } from "./rollout.ts";
 import type { DeliveryRun } from "./run.ts";
+import type { PodProof, PublicProof } from "../documents.ts";
 
-export type Proof = NonNullable<Awaited<ReturnType<typeof proveRelease>>>;
+export interface Proof {
+  readonly pods: readonly PodProof[];
+  readonly public: PublicProof | undefined;
+  readonly detail: string;
+}
 
 interface CommittedRelease {
   readonly release: ReleaseName;
@@ -29,7 +34,7 @@ export async function proveRelease(
   delivery: Delivery,
   run: DeliveryRun,
   { release, committed: { commit, file, place }, sync, facts }: CommittedRelease,
-) {
+): Promise<Proof | undefined> {
   const { cluster, manifests, signal } = delivery;
   const step = { phase: "rollout", step: "rollout", title: "Rollout" } as const;
   if (cluster === undefined) {

@@ -44,7 +44,7 @@ export function tagTakenError(
   image: string,
   details: Record<"tag" | "found" | "built", string>,
   why: string,
-) {
+): CastleError {
   return new CastleError("publish/tag-taken", {
     message: `${image} already exists in the registry as ${details.found}, ${why}`,
     hint: 'castle never overwrites a tag; to get a new one: git commit --allow-empty -m "Publish again" && git push',

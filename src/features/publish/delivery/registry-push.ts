@@ -12,6 +12,7 @@ import { tryPoll } from "../../../support/poll.ts";
 import type { PackedRelease } from "../release.ts";
 import type { Delivery, ReleaseName } from "./delivery.ts";
 import { tagTakenError } from "./pushed-image.ts";
+import type { StepResult } from "../../../support/journal/step.ts";
 
 /** The uploaded data, without blobs that the registry had already. */
 export interface PushSummary {
@@ -99,7 +100,7 @@ export async function pushRelease(
 export async function addTag(
   { registry, image: { repository } }: RegistryDelivery,
   { tag, digest }: ReleaseName,
-) {
+): Promise<StepResult> {
   const found = await registry.digest(repository, tag);
   if (found === undefined)
     await registry.pushManifest(repository, tag, await registry.manifest(repository, digest));

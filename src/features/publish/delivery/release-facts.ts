@@ -52,7 +52,7 @@ export async function readReleaseFacts(
 export async function readPageCount(
   { registry, image }: Delivery,
   { tag, digest = tag }: Pick<LiveRelease, "tag" | "digest">,
-) {
+): Promise<number | undefined> {
   if (digest === undefined) return undefined;
   const found = await registry.manifest(image.repository, digest).catch(ignoreCode("image/not-found"));
   return found && parsePageCount(annotationsOf(found.bytes));

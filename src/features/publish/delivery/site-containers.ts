@@ -104,7 +104,10 @@ export function findUnrenderedFiles(live: Files): readonly { path: string; text:
 }
 
 /** According to the cluster's objects, as far as the kubeconfig may list them. */
-export async function readSiteContainers({ cluster, site, signal }: Delivery, { place }: LiveRelease) {
+export async function readSiteContainers(
+  { cluster, site, signal }: Delivery,
+  { place }: LiveRelease,
+): Promise<readonly SiteContainer[]> {
   if (cluster === undefined) return [];
   const namespace = place.object?.kind === "Deployment" ? place.object.namespace : undefined;
   const lists = [Deployments, Services].map(async (kind) => {

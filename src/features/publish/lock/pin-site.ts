@@ -37,7 +37,7 @@ interface LockOptions {
   readonly isSubfolder?: boolean;
 }
 
-interface LockPlan {
+export interface LockPlan {
   /** The file. */
   readonly path: string;
   readonly lock: SiteLock;

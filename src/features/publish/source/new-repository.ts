@@ -15,7 +15,7 @@ interface NewRepository extends Omit<CloneOptions, "remote"> {
   readonly complete: (workTree: string) => Promise<void>;
 }
 
-interface RepositoryResult {
+export interface RepositoryResult {
   readonly commit: string;
   /** False if the work tree existed already and was left unchanged. */
   readonly made: boolean;

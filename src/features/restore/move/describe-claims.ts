@@ -68,12 +68,17 @@ export function describePlaces(
   ];
 }
 
+export interface ClaimFit {
+  readonly notes: readonly string[];
+  readonly refusals: readonly CastleError[];
+}
+
 /** Compares the data with the disks in castle.yaml. It refuses only what cannot work. */
 export function checkFit(
   castle: Castle,
   places: readonly ClaimPlace[],
   longhorn: LonghornObjects | undefined,
-) {
+): ClaimFit {
   const notes: string[] = [];
   const refusals: CastleError[] = [];
   const compare = (disks: string, nodes: Castle["nodes"], own: readonly ClaimPlace[], reserved = 0) => {

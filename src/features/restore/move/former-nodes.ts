@@ -5,7 +5,7 @@ import { VolumeAttachments } from "../../../clients/kubernetes/model/storage.ts"
 import { deleteNode } from "../../../clients/kubernetes/node-removal.ts";
 import { queryOwnership } from "../../../clients/talos/node-ownership.ts";
 import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
-import { affectNodes } from "../../../cluster/infrastructure/effects.ts";
+import { affectNodes, type Effect } from "../../../cluster/infrastructure/effects.ts";
 import { type NodeClients, prepareOwnershipQuery } from "../../../cluster/infrastructure/node-clients.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
@@ -26,12 +26,17 @@ export async function removeNodes(
   }
 }
 
+export interface RunningFormerNodes {
+  readonly effects: readonly Effect[];
+  readonly notes: readonly string[];
+}
+
 /** Plans around the backup's nodes that still run at addresses outside castle.yaml. A lab shares its network with nothing. */
 export async function findRunningNodes(
   { castle, signal }: CastleRun,
   clients: NodeClients,
   former: Castle | undefined,
-) {
+): Promise<RunningFormerNodes> {
   const isApart = [castle, former].some((one) => one?.hypervisor.kind === "lab");
   const others = (isApart ? [] : (former?.nodes ?? [])).filter(({ address }) =>
     castle.nodes.every((node) => node.address !== address),

@@ -8,20 +8,24 @@ import { listAdoptedDisks } from "../../../cluster/infrastructure/data-disks.ts"
 import type { NodeClients } from "../../../cluster/infrastructure/node-clients.ts";
 import { type RestoreTargets, selectByState } from "../survey-nodes.ts";
 import { describeUnlistedNodes, readLonghornDisks } from "./longhorn-disks.ts";
-import { readLonghorn } from "./longhorn-objects.ts";
+import { readLonghorn, type LonghornObjects } from "./longhorn-objects.ts";
 import { deletesOrphans, findNewerVolumeRisks } from "./longhorn-orphans.ts";
 import { compareLonghorn, findVolumeRisks } from "./longhorn.ts";
-import { findMayastorRisks, readMayastor } from "./mayastor.ts";
+import { findMayastorRisks, readMayastor, type MayastorObjects } from "./mayastor.ts";
 import type { DiskSurvey } from "./node-folders.ts";
 import type { Risk } from "./risk.ts";
-import { findCephRisks, readCephClusters } from "./rook.ts";
+import { findCephRisks, readCephClusters, type CephCluster } from "./rook.ts";
 import { encodeEdits } from "./stored-objects.ts";
 
-export async function readStorageObjects(keys: Keys, signal: AbortSignal) {
+export async function readStorageObjects(keys: Keys, signal: AbortSignal): Promise<StorageObjects> {
   const [ceph, mayastor] = await Promise.all([readCephClusters(keys, signal), readMayastor(keys, signal)]);
   return { longhorn: readLonghorn(keys), ceph, mayastor };
 }
-export type StorageObjects = Awaited<ReturnType<typeof readStorageObjects>>;
+export interface StorageObjects {
+  readonly longhorn: LonghornObjects | undefined;
+  readonly ceph: readonly CephCluster[] | undefined;
+  readonly mayastor: MayastorObjects;
+}
 
 export interface StorageSource {
   readonly keys: Keys;

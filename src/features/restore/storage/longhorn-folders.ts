@@ -6,14 +6,25 @@ import { isHealthy, type LonghornObjects, type LonghornVolume, type Replica } fr
 /** Folders whose last writes are this close count as equally new, as in Longhorn's salvage. */
 const SAME_WRITE_SECONDS = 5;
 
-export type SortedFolders = ReturnType<typeof sortFolders>;
+export interface SortedFolders {
+  /** Those with the last write, newest first. */
+  readonly current: readonly ReplicaFolder[];
+  /** They are newer than the current ones, but castle cannot use them. */
+  readonly doubtful: readonly ReplicaFolder[];
+  /** They are newer too, but look like folders that Longhorn has only created. */
+  readonly recreated: readonly ReplicaFolder[];
+  /** They were outdated at the backup, and have not changed since. */
+  readonly leftOver: readonly ReplicaFolder[];
+  /** All but those that are left over. */
+  readonly recent: readonly ReplicaFolder[];
+}
 
 export function sortFolders(
   { replicas }: LonghornVolume,
   folders: readonly ReplicaFolder[],
   orphans: LonghornObjects["orphans"],
   taken: Date,
-) {
+): SortedFolders {
   const isOrphan = ({ place }: ReplicaFolder) =>
     orphans.some(
       ({ spec }) => spec.nodeID === place.nodeID && spec.parameters?.DataName === place.dataDirectoryName,
@@ -40,15 +51,10 @@ export function sortFolders(
   const last = current[0]?.modified ?? 0;
   const newer = recent.filter(({ firstModified }) => firstModified > last + SAME_WRITE_SECONDS);
   return {
-    /** Those with the last write, newest first. */
     current,
-    /** They are newer than the current ones, but castle cannot use them. */
     doubtful: newer.filter((folder) => !usable.includes(folder)),
-    /** They are newer too, but look like folders that Longhorn has only created. */
     recreated: newer.filter((folder) => usable.includes(folder)),
-    /** They were outdated at the backup, and have not changed since. */
     leftOver,
-    /** All but those that are left over. */
     recent,
   };
 }

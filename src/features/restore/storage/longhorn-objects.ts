@@ -60,10 +60,20 @@ export interface LonghornVolume {
   readonly engines: readonly string[];
 }
 
-export type LonghornObjects = NonNullable<ReturnType<typeof readLonghorn>>;
+export interface LonghornObjects {
+  readonly nodes: readonly LonghornNode[];
+  readonly orphans: readonly Stored<z.infer<typeof orphanShape>>[];
+  /** Longhorn does not attach a new volume before each of its replicas has a node. */
+  readonly needsAllReplicas: boolean;
+  /** Of the disk that Longhorn gives to a new node. Undefined if that depends on the node's labels. */
+  readonly defaultPath: string | undefined;
+  readonly volumes: readonly LonghornVolume[];
+  /** Longhorn deletes the folders that no Replica names. */
+  readonly deletesOrphans: boolean;
+}
 
 /** Has no nodes if Longhorn is not installed. @returns undefined if its objects are not readable */
-export function readLonghorn(keys: Keys) {
+export function readLonghorn(keys: Keys): LonghornObjects | undefined {
   const volumes = readStored(keys, "longhorn.io/volumes", volumeShape);
   const replicas = readStored(keys, "longhorn.io/replicas", replicaShape);
   const engines = readStored(keys, "longhorn.io/engines", engineShape);
@@ -75,9 +85,7 @@ export function readLonghorn(keys: Keys) {
   return {
     nodes,
     orphans,
-    /** Longhorn does not attach a new volume before each of its replicas has a node. */
     needsAllReplicas: getSetting(DEGRADED_SETTING) === "false",
-    /** Of the disk that Longhorn gives to a new node. Undefined if that depends on the node's labels. */
     defaultPath:
       getSetting("create-default-disk-labeled-nodes") === "true"
         ? undefined
@@ -97,7 +105,6 @@ export function readLonghorn(keys: Keys) {
         engines: engines.flatMap((one) => (one.spec.volumeName === name ? one.key : [])),
       }),
     ),
-    /** Longhorn deletes the folders that no Replica names. */
     deletesOrphans: settings.some(
       ({ metadata: { name }, value }) =>
         /^orphan-(resource-)?auto-deletion$/.test(name) && /true|replica-data/.test(value),

@@ -8,13 +8,21 @@ import type { ObjectEdit } from "./stored-objects.ts";
 
 type Repair = VolumeRepair & SortedFolders & { readonly claim: string };
 
+export interface LonghornComparison {
+  readonly edits: readonly (readonly [string, Readonly<Record<string, unknown>>])[];
+  readonly notes: readonly string[];
+  readonly risks: readonly Risk[];
+  /** By claim: whether no disk has its data. */
+  readonly isEmpty: ReadonlyMap<string, boolean>;
+}
+
 /** Compares the backup's volumes of the v1 data engine with the disks. */
 export function compareLonghorn(
   objects: LonghornObjects,
   disks: readonly LonghornDisk[],
   live: LonghornObjects | undefined,
   { taken, isDateInDoubt }: { readonly taken: Date; readonly isDateInDoubt?: boolean },
-) {
+): LonghornComparison {
   const states = { backup: objects, live };
   const deletes = deletesOrphans(states);
   const folders = listFolders(disks);
@@ -54,7 +62,6 @@ export function compareLonghorn(
     edits: [...repairs.flatMap(({ edits }) => edits), ...adoptNewDisks(objects, disks)],
     notes,
     risks,
-    /** By claim: whether no disk has its data. */
     isEmpty: new Map(repairs.map(({ claim, outcome }) => [claim, outcome === "empty"])),
   };
 }

@@ -71,10 +71,16 @@ export async function fetchSources(run: FluxRun, sources: readonly GitRepository
 }
 
 /** A Secret that Flux reads, with its entries as text. */
-export type FluxSecret = Awaited<ReturnType<typeof readSecretsAt>>[number];
+export interface FluxSecret {
+  readonly metadata: Metadata;
+  readonly entries: Readonly<Record<string, string>>;
+}
 
 /** Each existing Secret once. */
-export async function readSecretsAt(run: FluxRun, places: readonly Pick<Metadata, "namespace" | "name">[]) {
+export async function readSecretsAt(
+  run: FluxRun,
+  places: readonly Pick<Metadata, "namespace" | "name">[],
+): Promise<readonly FluxSecret[]> {
   const secrets = [];
   for (const place of new Map(places.map((metadata) => [formatId({ metadata }), metadata])).values()) {
     const secret = await withApiRetry(run, () => find(run.api, Secrets, { ...place, signal: run.signal }));

@@ -134,8 +134,13 @@ function isUntried(one: Kustomization): boolean {
   return isWaitingForDependency(one) || NO_ARTIFACT.test(assessAttempt(one).words);
 }
 
+export interface DecryptionTrial {
+  readonly failed: readonly string[];
+  readonly untried: readonly string[];
+}
+
 /** Makes Flux run these Kustomizations now. @returns the IDs of those that cannot decrypt, and of those that did not try */
-export async function tryDecryption(run: FluxRun, all: readonly Kustomization[]) {
+export async function tryDecryption(run: FluxRun, all: readonly Kustomization[]): Promise<DecryptionTrial> {
   const tried = await reconcileAll(
     run,
     Kustomizations,

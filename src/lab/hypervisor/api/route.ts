@@ -26,11 +26,20 @@ export interface Route {
   readonly handle: (call: Call) => unknown;
 }
 
+export interface RouteMatch {
+  readonly route: Route;
+  readonly values: ReadonlyMap<string, string>;
+}
+
 /**
  * Finds the route of a path whose segments are already decoded. Splitting comes before decoding: a volume id holds
  * an encoded slash that must not become a separator.
  */
-export function matchRoute(routes: readonly Route[], method: string, segments: readonly string[]) {
+export function matchRoute(
+  routes: readonly Route[],
+  method: string,
+  segments: readonly string[],
+): RouteMatch | undefined {
   for (const route of routes) {
     const values = matchPath(route.path, segments);
     if (values !== undefined && route.method === method) return { route, values };

@@ -5,7 +5,22 @@ import type { VmRecord, VolumeRecord } from "./record.ts";
 import { isCloudInit } from "./volumes.ts";
 
 /** A machine's metrics. Lab machines are containers, so metrics without a container equivalent are 0. */
-export type MachineStatus = Awaited<ReturnType<typeof machineStatus>>;
+export interface MachineStatus {
+  /** Share of all its processors. */
+  readonly cpu: number;
+  readonly mem: number;
+  readonly memhost: number;
+  readonly vmid: number;
+  readonly name: string;
+  readonly status: string;
+  readonly cpus: number;
+  readonly maxmem: number;
+  readonly maxdisk: number;
+  readonly uptime: number;
+  readonly disk: number;
+  readonly netin: number;
+  readonly netout: number;
+}
 
 const UNCOUNTED = { disk: 0, netin: 0, netout: 0 };
 const PRESSURES = {
@@ -18,7 +33,11 @@ const PRESSURES = {
 };
 
 /** A machine as its own host sees it now. */
-export async function machineStatus(vm: VmRecord, power: Power, volumes: readonly VolumeRecord[]) {
+export async function machineStatus(
+  vm: VmRecord,
+  power: Power,
+  volumes: readonly VolumeRecord[],
+): Promise<MachineStatus> {
   const on = await power.isOn(vm.vmid);
   const seen = { ...vm, options: visibleOptions(vm) };
   const disk = volumes.find((volume) => volume.vmid === vm.vmid && !isCloudInit(volume));
@@ -26,7 +45,6 @@ export async function machineStatus(vm: VmRecord, power: Power, volumes: readonl
   const { memory, processors } = on ? await power.usage(vm.vmid) : { memory: 0, processors: 0 };
   return {
     ...UNCOUNTED,
-    /** Share of all its processors. */
     cpu: processors / cpus,
     mem: memory,
     memhost: memory,

@@ -3,7 +3,7 @@ import { optionalInteger } from "../api/input.ts";
 import { hasQuorum } from "../api/quorum.ts";
 import type { Call, Route } from "../api/route.ts";
 import type { Datacenter } from "../datacenter.ts";
-import { machineMarks } from "../inventory/machine-status.ts";
+import { machineMarks, type MachineStatus } from "../inventory/machine-status.ts";
 import type { VmRecord } from "../inventory/record.ts";
 import type { Container } from "../settings.ts";
 import { hostSummary } from "./hosts.ts";
@@ -98,7 +98,7 @@ function containerResource({ vmid, host, name }: Container): object {
 }
 
 /** The cluster's field names for what a host measured. */
-function usageFields(status: ReturnType<Datacenter["statistics"]["of"]>, template: boolean): object {
+function usageFields(status: MachineStatus | undefined, template: boolean): object {
   if (status === undefined) return {};
   const { cpus, ...rest } = status;
   return { ...rest, maxcpu: cpus, template: template ? 1 : 0, diskread: 0, diskwrite: 0 };

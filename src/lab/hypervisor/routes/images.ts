@@ -97,7 +97,14 @@ function mayDownload(access: Call["access"], path: Call["path"]): void {
   if (!access.allows(`/nodes/${path("host")}`, "Sys.AccessNetwork")) throw forbidden();
 }
 
-function readDownload(input: Call["input"]) {
+interface DownloadRequest {
+  readonly content: "import" | "iso";
+  readonly filename: string;
+  readonly url: string;
+  readonly compression: string | undefined;
+}
+
+function readDownload(input: Call["input"]): DownloadRequest {
   const content = requiredText(input, "content");
   if (!isDownloadable(content)) {
     throw parameterError({
@@ -132,7 +139,7 @@ function assertKnownTalos({ settings }: Datacenter, url: string, name: string): 
 }
 
 /** A compressed file, or one with the wrong extension, is stored but cannot boot. */
-function isBootable({ filename, url, compression }: ReturnType<typeof readDownload>): boolean {
+function isBootable({ filename, url, compression }: DownloadRequest): boolean {
   const kept =
     compression === undefined ? fileName(url) : fileName(url).replace(/\.(gz|xz|zst|lzo|bz2)$/, "");
   return extensionOf(kept) === extensionOf(filename);

@@ -22,7 +22,10 @@ export interface DiscoveryOptions {
   readonly port: number;
 }
 
-export type DiscoveryService = Awaited<ReturnType<typeof serveDiscovery>>;
+export interface DiscoveryService {
+  readonly port: number;
+  readonly close: () => Promise<void>;
+}
 
 interface UpdateRequest {
   readonly clusterId: string;
@@ -57,7 +60,7 @@ function isService(definition: AnyDefinition): definition is ServiceDefinition {
  * Serves until closed. Data is kept only in memory, because nodes resend it when they reconnect.
  * @throws Error if the address cannot be bound
  */
-export async function serveDiscovery({ host, port }: DiscoveryOptions) {
+export async function serveDiscovery({ host, port }: DiscoveryOptions): Promise<DiscoveryService> {
   const store = new DiscoveryStore(() => performance.now());
   let expiry: NodeJS.Timeout | undefined;
   // Fires when the next entry expires, so that watchers are notified without a request.

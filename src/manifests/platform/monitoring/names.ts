@@ -1,11 +1,12 @@
 import { MONITORING_NAMESPACE } from "../../../spec/monitoring.ts";
 import { labels } from "../labels.ts";
+import type { ManifestMetadata } from "../manifest.ts";
 
 export const COMPONENT = "monitoring";
 export const namespace = MONITORING_NAMESPACE;
 
 /** Of an object in the component's own namespace. */
-export function metadataOf(name: string) {
+export function metadataOf(name: string): ManifestMetadata {
   return { name, namespace, labels: labels(COMPONENT, name) };
 }
 

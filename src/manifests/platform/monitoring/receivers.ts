@@ -128,8 +128,15 @@ function buildServices(cluster: string, receivers: Receivers, mount: Mount) {
   };
 }
 
+export interface AlertReceivers {
+  readonly receivers: readonly { readonly name: string }[];
+  readonly routes: readonly { readonly receiver: string }[];
+  /** The files of Alertmanager's Secret. */
+  readonly credentials: ReadonlyMap<string, Secret>;
+}
+
 /** The receivers and routes of alertmanager.yml, and the credentials that they read from files. */
-export function buildReceivers({ name: cluster, monitoring }: Castle) {
+export function buildReceivers({ name: cluster, monitoring }: Castle): AlertReceivers {
   const { webhook, webhookService, heartbeat, heartbeatToken, receivers = {} } = monitoring ?? {};
   const credentials = new Map<string, Secret>();
   const mount: Mount = (key, written) => {

@@ -28,8 +28,12 @@ const inNamespace = (rule: AlertRule) => ({
   labels: { ...rule.labels, namespace: STORAGE_NAMESPACE },
 });
 
+export interface RuleFile {
+  readonly groups: readonly { readonly name: string; readonly rules: readonly AlertRule[] }[];
+}
+
 /** The rules for a Prometheus that castle does not manage. Its Alertmanager usually groups and routes by namespace. */
-export function buildBackupRules(castle: Castle) {
+export function buildBackupRules(castle: Castle): RuleFile {
   return { groups: [{ name: "castle-backup", rules: buildBackupAlerts(castle).map(inNamespace) }] };
 }
 

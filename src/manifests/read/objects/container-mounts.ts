@@ -10,8 +10,13 @@ export interface ContainerMount {
   readonly isReadOnly: boolean;
 }
 
+export interface MountingContainer {
+  readonly container: unknown;
+  readonly mounts: readonly ContainerMount[];
+}
+
 /** The containers of a Deployment or StatefulSet, each with its mounts, the deepest first. */
-export function listContainerMounts({ apiVersion, kind, body }: Manifest) {
+export function listContainerMounts({ apiVersion, kind, body }: Manifest): readonly MountingContainer[] {
   if (apiVersion !== "apps/v1" || (kind !== "Deployment" && kind !== "StatefulSet")) return [];
   const pod = selectMap(body, "spec.template.spec");
   const templates = selectValues(body, "spec.volumeClaimTemplates.metadata.name").map((name) => ({

@@ -32,9 +32,12 @@ const Route = z.object({
   }),
 });
 
-export type GatewayObject = ReturnType<typeof gateways>[number];
+export interface GatewayObject {
+  readonly manifest: Manifest;
+  readonly listeners: NonNullable<z.infer<typeof Gateway>["spec"]>["listeners"];
+}
 
-export function gateways(manifests: readonly Manifest[]) {
+export function gateways(manifests: readonly Manifest[]): readonly GatewayObject[] {
   return manifests.flatMap((manifest) => {
     if (manifest.kind !== "Gateway" || !manifest.apiVersion.startsWith(`${GATEWAY_API}/`)) return [];
     const spec = Gateway.safeParse(manifest.body).data?.spec;

@@ -1,4 +1,9 @@
-import { isReady, isTerminating, objectShape } from "../../../clients/kubernetes/model/meta.ts";
+import {
+  isReady,
+  isTerminating,
+  objectShape,
+  type Condition,
+} from "../../../clients/kubernetes/model/meta.ts";
 import {
   findOwner,
   hasFinished,
@@ -6,15 +11,36 @@ import {
   listContainerStatuses,
   type Pod,
   Pods,
+  type ContainerStatus,
 } from "../../../clients/kubernetes/model/pod.ts";
 import { indexWarnings } from "./events.ts";
 import { selectObjects } from "./live-objects.ts";
 import { type Manifest, objectName } from "./manifest.ts";
+import type { Event } from "../../../clients/kubernetes/model/core.ts";
 
 /** A pod that should be running: it has not finished and is not being deleted. */
-export type LivePod = ReturnType<typeof parsePods>[number];
+export interface LivePod {
+  readonly manifest: Manifest;
+  /** Its topmost owner, or the pod itself. */
+  readonly workload: Manifest;
+  readonly created: string | undefined;
+  readonly node: string;
+  readonly conditions: readonly Condition[];
+  readonly isReady: boolean;
+  /** PersistentVolumeClaim NAMESPACE/NAME for each. */
+  readonly claims: readonly string[];
+  readonly containers: readonly LiveContainer[];
+  /** Newest first. */
+  readonly warnings: readonly Event[];
+}
 
-export type LiveContainer = ReturnType<typeof describeContainers>[number];
+export interface LiveContainer extends ContainerStatus {
+  /** "container NAME" or "init container NAME" */
+  readonly title: string;
+  readonly memoryLimit: string | undefined;
+  /** It is not restarted after exit code 0. */
+  readonly mayComplete: boolean;
+}
 
 /** Several rules read the same pods. */
 const parsed = new WeakMap<readonly Manifest[], readonly LivePod[]>();
@@ -25,11 +51,16 @@ export function listLivePods(manifests: readonly Manifest[]): readonly LivePod[]
   return pods;
 }
 
-export function listLiveContainers(manifests: readonly Manifest[]) {
+export interface PodContainer {
+  readonly pod: LivePod;
+  readonly container: LiveContainer;
+}
+
+export function listLiveContainers(manifests: readonly Manifest[]): readonly PodContainer[] {
   return listLivePods(manifests).flatMap((pod) => pod.containers.map((container) => ({ pod, container })));
 }
 
-function parsePods(manifests: readonly Manifest[]) {
+function parsePods(manifests: readonly Manifest[]): readonly LivePod[] {
   const byName = new Map(manifests.map((one) => [objectName(one), one]));
   const findWarnings = indexWarnings(manifests);
   return selectObjects(manifests, Pods).flatMap((pod) => {
@@ -37,24 +68,21 @@ function parsePods(manifests: readonly Manifest[]) {
     const { manifest } = pod;
     return {
       manifest,
-      /** Its topmost owner, or the pod itself. */
       workload: findWorkload(manifest, byName),
       created: pod.metadata.creationTimestamp,
       node: pod.spec.nodeName ?? "",
       conditions: pod.status.conditions,
       isReady: isReady(pod),
-      /** PersistentVolumeClaim NAMESPACE/NAME for each. */
       claims: listClaims(pod).map(({ name }) =>
         objectName({ ...manifest, kind: "PersistentVolumeClaim", name }),
       ),
       containers: describeContainers(pod),
-      /** Newest first. */
       warnings: findWarnings(manifest),
     };
   });
 }
 
-function describeContainers(pod: Pod) {
+function describeContainers(pod: Pod): readonly LiveContainer[] {
   const { spec, status } = pod;
   return listContainerStatuses(pod).map((one) => {
     const isInit = status.initContainerStatuses.includes(one);
@@ -62,10 +90,8 @@ function describeContainers(pod: Pod) {
     return {
       ...one,
       image: container?.image ?? one.image,
-      /** "container NAME" or "init container NAME" */
       title: `${isInit ? "init " : ""}container ${one.name}`,
       memoryLimit: container?.resources?.limits?.memory,
-      /** It is not restarted after exit code 0. */
       mayComplete: (container?.restartPolicy ?? (isInit ? "OnFailure" : spec.restartPolicy)) !== "Always",
     };
   });

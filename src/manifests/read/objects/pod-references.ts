@@ -41,8 +41,13 @@ export function listReferences(
   ];
 }
 
+export interface ContainerVariable {
+  readonly name: string;
+  readonly value: string;
+}
+
 /** The environment variables of all its containers. */
-export function listVariables({ body }: Manifest) {
+export function listVariables({ body }: Manifest): readonly ContainerVariable[] {
   return selectInContainers(selectMap(body, "spec"), "env").map((one) => ({
     name: selectString(one, "name") ?? "",
     value: selectString(one, "value") ?? "",

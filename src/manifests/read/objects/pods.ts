@@ -7,7 +7,7 @@ const Port = z.object({
   containerPort: z.number(),
   protocol: z.string().default("TCP"),
 });
-type Port = z.infer<typeof Port>;
+export type DeclaredPort = z.infer<typeof Port>;
 const SecurityContext = z.object({
   runAsNonRoot: z.boolean().nullish(),
   runAsUser: z.number().nullish(),
@@ -103,7 +103,7 @@ export function runningContainers({ spec }: Pick<PodTemplate, "spec">): readonly
 }
 
 /** The ports that a pod's containers declare. */
-export function listDeclaredPorts(pod: Pick<PodTemplate, "spec">): readonly Port[] {
+export function listDeclaredPorts(pod: Pick<PodTemplate, "spec">): readonly DeclaredPort[] {
   return runningContainers(pod).flatMap(({ ports }) => ports);
 }
 

@@ -17,15 +17,30 @@ import { Kustomize } from "./kustomize.ts";
 import { ChartReader, describeFailures } from "./read-charts.ts";
 import { type Cluster, render } from "./repository.ts";
 import { SourceFiles } from "./source-files.ts";
+import type { RuleFinding } from "../finding.ts";
 
 const FALLBACK_NOTE =
   "no usable kustomize or kubectl was found, so castle approximated the builds; install either for a complete check";
 
 /** The contents of a file, a folder of manifests, or a repository. */
-export type ReadPath = Awaited<ReturnType<typeof readPath>>;
+export interface ReadPath {
+  /** One for each cluster, and for each app whose cluster is unknown. */
+  readonly charts: readonly ManifestInput[];
+  /** Build errors. */
+  readonly diagnoses: readonly RuleFinding[];
+  /** Messages about files that cannot be read or built, with FILE:LINE. */
+  readonly unread: readonly string[];
+  /** Messages about what was not checked. */
+  readonly unseen: readonly string[];
+}
 
 /** Without a program, kustomizations are built by the fallback. Without `helm`, no chart is rendered. */
-export async function readPath(path: string, cwd: string, program?: KustomizeProgram, helm?: Charts) {
+export async function readPath(
+  path: string,
+  cwd: string,
+  program?: KustomizeProgram,
+  helm?: Charts,
+): Promise<ReadPath> {
   const files = new SourceFiles(path, cwd);
   const all = files.paths().filter((file) => readerOf(file) !== undefined);
   const yaml = all.filter((file) => readerOf(file) === "yaml");
@@ -75,13 +90,9 @@ export async function readPath(path: string, cwd: string, program?: KustomizePro
   );
   if (kustomize.usedFallback) unseen.push(FALLBACK_NOTE);
   return {
-    /** One for each cluster, and for each app whose cluster is unknown. */
     charts: plain.others.length === 0 ? charts : [...charts, { manifests: [], others: plain.others }],
-    /** Build errors. */
     diagnoses: [...diagnoses, ...parts.flatMap((part) => reader?.diagnose(part) ?? [])],
-    /** Messages about files that cannot be read or built, with FILE:LINE. */
     unread,
-    /** Messages about what was not checked. */
     unseen: [...new Set(unseen)],
   };
 }

@@ -6,7 +6,7 @@ import { listSnapshots } from "../snapshots.ts";
 import { parseParts, readDiskSize, readStorage } from "../option-parts.ts";
 import { formatGrant, missingPrivileges } from "../privileges.ts";
 import type { ProxmoxQuery } from "../proxmox-client.ts";
-import { type Holder, listDiskOwners, listHolders, specifyNodeHolder } from "./inventory.ts";
+import { type Holder, listDiskOwners, listHolders, specifyNodeHolder, type DiskOwner } from "./inventory.ts";
 
 /** The types of storage that cannot rename a volume, which is how Proxmox reassigns it. "zfs" is ZFS over iSCSI. */
 const FIXED_NAMES = new Set(["zfs", "iscsi", "iscsidirect"]);
@@ -17,8 +17,6 @@ const HOLDER_PRIVILEGES = [
   "VM.Config.HWType",
   "VM.Config.Options",
 ];
-
-type Owner = Awaited<ReturnType<typeof listDiskOwners>>[number];
 
 /** What would stop the disks of these nodes on their way to a holder, or from there to new machines. */
 export async function findKeepFaults(
@@ -39,7 +37,7 @@ export async function findKeepFaults(
   return (await Promise.all(faults)).flat();
 }
 
-function compareWithSpec({ node, machine: { vmid, host }, options }: Owner): readonly PreflightFault[] {
+function compareWithSpec({ node, machine: { vmid, host }, options }: DiskOwner): readonly PreflightFault[] {
   const faults: PreflightFault[] = [];
   if (host !== node.host) {
     faults.push({
@@ -61,7 +59,7 @@ function compareWithSpec({ node, machine: { vmid, host }, options }: Owner): rea
 
 async function checkSource(
   query: ProxmoxQuery,
-  { machine, options, slots }: Owner,
+  { machine, options, slots }: DiskOwner,
 ): Promise<readonly PreflightFault[]> {
   const { vmid, host } = machine;
   const [snapshots, storages] = await Promise.all([
@@ -89,7 +87,7 @@ async function checkSource(
 /** After its configuration was moved from a lost host, a machine still refers to the disks that were local there. */
 async function findMissingVolumes(
   { client, signal }: ProxmoxQuery,
-  { machine: { vmid, host }, options, slots }: Owner,
+  { machine: { vmid, host }, options, slots }: DiskOwner,
 ): Promise<readonly PreflightFault[]> {
   const faults = slots.map(async (slot) => {
     const volume = parseParts(options[slot] ?? "").get("file") ?? "";
@@ -106,7 +104,7 @@ async function findMissingVolumes(
 
 async function checkTarget(
   query: ProxmoxQuery,
-  { node, machine }: Owner,
+  { node, machine }: DiskOwner,
 ): Promise<readonly PreflightFault[]> {
   const { castle, connection, client, signal } = query;
   const holders = (await listHolders(query)).filter((holder) => holder.node === node.name);

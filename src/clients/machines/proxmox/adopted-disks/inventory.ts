@@ -6,7 +6,7 @@ import type { Machine } from "../../provider.ts";
 import { hasAdoptedDisks, listOwnDataDisks, listOwnDisks } from "../disk-settings.ts";
 import { parseParts, readDiskSize } from "../option-parts.ts";
 import { findOwnMachine } from "../ownership.ts";
-import type { MachineOptions, ProxmoxQuery } from "../proxmox-client.ts";
+import type { MachineOptions, ProxmoxQuery, Guest } from "../proxmox-client.ts";
 
 /*
  * Proxmox destroys a disk with the VM that owns it. While a node has no machine, its adopted disks therefore belong to a
@@ -20,7 +20,14 @@ export interface Holder extends Machine {
 const HOLDER_OFFSET = 9_000_000;
 const MAX_VM_ID = 999_999_999;
 
-export function specifyNodeHolder({ name: castle }: Castle, { name, vmid }: CastleNode) {
+export interface NodeHolderSpec {
+  readonly vmid: number;
+  readonly name: string;
+  readonly tag: string;
+  readonly description: string;
+}
+
+export function specifyNodeHolder({ name: castle }: Castle, { name, vmid }: CastleNode): NodeHolderSpec {
   return {
     vmid: vmid + (vmid + HOLDER_OFFSET > MAX_VM_ID ? -HOLDER_OFFSET : HOLDER_OFFSET),
     name: `${name}.${castle}.storage`,
@@ -46,8 +53,19 @@ export function omitHeldDisks(castle: Castle, holders: readonly Holder[]): Castl
   return { ...castle, nodes };
 }
 
+export interface DiskOwner {
+  readonly node: CastleNode;
+  readonly machine: Guest;
+  readonly options: Readonly<Record<string, string>>;
+  /** Those of its data disks, such as scsi1. */
+  readonly slots: readonly string[];
+}
+
 /** The machines of these nodes that have disks to keep, with the slots. Leaves out hosts that are offline. */
-export async function listDiskOwners({ castle, client, signal }: ProxmoxQuery, nodes: readonly CastleNode[]) {
+export async function listDiskOwners(
+  { castle, client, signal }: ProxmoxQuery,
+  nodes: readonly CastleNode[],
+): Promise<readonly DiskOwner[]> {
   const [hosts, machines] = await Promise.all([client.hosts(signal), client.machines(signal)]);
   const owners = nodes.map(async (node) => {
     const machine = findOwnMachine(machines, castle, node);

@@ -12,6 +12,7 @@ import { type ApiAccess, type ProxmoxClient, withProxmox } from "../proxmox-clie
 import { fitProxmox } from "./fit-proxmox.ts";
 import { type Inventory, readInventory } from "./inventory.ts";
 import { preflightError } from "../../preflight-error.ts";
+import type { SpecDraft } from "../../providers.ts";
 
 /** Without these privileges Proxmox omits storages and bridges from its lists. */
 const LISTING = [
@@ -40,7 +41,7 @@ export interface DraftOptions extends Pick<Parameters<typeof fitProxmox>[1], "na
 export function draftProxmoxSpec(
   access: ApiAccess,
   { name, file, bridge, gateway, report, signal }: DraftOptions,
-) {
+): Promise<SpecDraft> {
   return withProxmox(access, async (client) => {
     const { inventory, ...fit } = await readFit(client, access, signal, (found, pool) =>
       fitProxmox(found, { ...access, pool, name, bridge, gateway }),
@@ -69,7 +70,7 @@ export async function readFit<Fit extends object>(
   access: ApiAccess,
   signal: AbortSignal,
   choose: (inventory: Inventory, pool: string | undefined) => Fit | PreflightFault,
-) {
+): Promise<Fit & { readonly inventory: Inventory }> {
   const permissions = await client.permissions(signal).catch((error: unknown) => {
     throw adaptHint(error, access);
   });

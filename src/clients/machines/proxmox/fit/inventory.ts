@@ -28,10 +28,18 @@ export interface ProxmoxHost {
   readonly dns: readonly string[];
 }
 
-export type Inventory = Awaited<ReturnType<typeof readInventory>>;
+export interface Inventory {
+  /** The hosts that answer, sorted by name. */
+  readonly hosts: readonly ProxmoxHost[];
+  /** The other hosts, each with the reason. */
+  readonly unavailable: ReadonlyMap<string, string>;
+  readonly guests: readonly Guest[];
+  /** The addresses of hosts, and the static addresses of guests. */
+  readonly addresses: readonly string[];
+}
 
 /** Reads what a Proxmox cluster has, and changes nothing. @throws CastleError infra/… */
-export async function readInventory(client: ProxmoxClient, signal: AbortSignal) {
+export async function readInventory(client: ProxmoxClient, signal: AbortSignal): Promise<Inventory> {
   const listed = await client.get("nodes", NodesResponse, signal);
   const hosts: ProxmoxHost[] = [];
   const unavailable = new Map<string, string>();
@@ -62,12 +70,9 @@ export async function readInventory(client: ProxmoxClient, signal: AbortSignal) 
   // This list also has the addresses of hosts that are offline.
   const members = await client.get("cluster/status", ClusterStatusResponse, signal).catch(ignoreRefusal);
   return {
-    /** The hosts that answer, sorted by name. */
     hosts: hosts.toSorted((one, other) => one.name.localeCompare(other.name)),
-    /** The other hosts, each with the reason. */
     unavailable,
     guests,
-    /** The addresses of hosts, and the static addresses of guests. */
     addresses: [
       ...hosts.flatMap(({ interfaces }) => interfaces.flatMap(({ cidr }) => cidr?.split("/", 1) ?? [])),
       ...hosts.flatMap(({ dns }) => dns),

@@ -88,11 +88,16 @@ function findBridge({ iface, type, ...options }: InterfaceResponse) {
   };
 }
 
+export interface ChosenAddresses {
+  readonly addresses: readonly string[] | undefined;
+  readonly pool: string | undefined;
+}
+
 /**
  * Finds `count` consecutive unused addresses, and a range for the load balancer. Prefers whole blocks of ten from .210
  * downward, because Proxmox does not know the VIP that another cluster has next to its nodes.
  */
-export function chooseAddresses(gateway: Cidr, used: readonly string[], count: number) {
+export function chooseAddresses(gateway: Cidr, used: readonly string[], count: number): ChosenAddresses {
   const taken = new Set([...used, formatAddress(gateway.address)]);
   const base = gateway.address - (gateway.address % 256);
   const take = (offsets: readonly number[], length: number) => {

@@ -68,7 +68,13 @@ interface Storages {
   readonly image: StorageResponse;
 }
 
-type Placement = ReturnType<typeof placeShape>;
+interface Placement {
+  readonly disks: StorageResponse;
+  readonly image: StorageResponse;
+  readonly hosts: readonly ProxmoxHost[];
+  readonly controlPlanes: NodeGroup;
+  readonly workers: NodeGroup;
+}
 
 /**
  * Chooses storages, hosts and node sizes together. The image's storage lacks the content type import only if no other
@@ -131,7 +137,7 @@ function listPlacements(
   });
 }
 
-function placeShape(hosts: readonly ProxmoxHost[], { disks, image }: Storages, shape: Shape) {
+function placeShape(hosts: readonly ProxmoxHost[], { disks, image }: Storages, shape: Shape): Placement {
   const group = (role: Role, { count, ...sizes }: GroupShape): NodeGroup => ({
     hosts: Array.from({ length: count }, (_, index) => hostOf(hosts, role, index)),
     ...sizes,

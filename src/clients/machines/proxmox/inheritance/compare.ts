@@ -83,8 +83,18 @@ export function differsInOptions(cluster: Cluster, old: Predecessor): boolean {
   );
 }
 
+export interface MachineComparison {
+  readonly notes: readonly string[];
+  readonly losses: readonly { readonly node: string; readonly name: string }[];
+  readonly obstacles: readonly Obstacle[];
+}
+
 /** The notes have one sentence for each difference, with the nodes that have it. */
-export function compareMachines(cluster: Cluster, access: JoinAccess, pairs: readonly Pair[]) {
+export function compareMachines(
+  cluster: Cluster,
+  access: JoinAccess,
+  pairs: readonly Pair[],
+): MachineComparison {
   const names = new Map<string, readonly string[]>();
   const all = pairs.flatMap(({ node: listed, old, snapshots, replication }) => {
     const node = specifySuccessor(cluster.castle, listed, old);

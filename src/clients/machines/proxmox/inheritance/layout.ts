@@ -50,8 +50,15 @@ export function readShape({ adopted }: CastleNode, key: string): Map<string, str
   return parseParts(adopted?.vm?.[key] ?? "");
 }
 
+export interface OtherCard {
+  readonly slot: string;
+  readonly mac: string;
+  readonly bridge: string;
+  readonly vlan: number | undefined;
+}
+
 /** The inherited cards that are not in `nics`. */
-export function listOtherCards(node: CastleNode) {
+export function listOtherCards(node: CastleNode): readonly OtherCard[] {
   return Object.keys(node.adopted?.vm ?? {}).flatMap((slot) => {
     const { macaddr: mac, bridge = "", tag } = Object.fromEntries(readShape(node, slot));
     if (!CARD_SLOT.test(slot) || mac === undefined || placeCards(node).includes(slot)) return [];

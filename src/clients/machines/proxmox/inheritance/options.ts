@@ -61,6 +61,9 @@ export function joinParts(key: string, parts: Iterable<readonly [string, string]
   ].join();
 }
 
-export function omitParts(parts: Iterable<readonly [string, string]>, ...names: readonly string[]) {
+export function omitParts(
+  parts: Iterable<readonly [string, string]>,
+  ...names: readonly string[]
+): readonly (readonly [string, string])[] {
   return [...parts].filter(([part]) => !names.includes(part));
 }

@@ -23,6 +23,7 @@ import {
   type Memberships,
   readMemberships,
   Unread,
+  type Kind,
 } from "./memberships.ts";
 import { readIntactRecord } from "../../../secrets/record.ts";
 import { omitFields } from "../../../../spec/config-tree.ts";
@@ -85,8 +86,14 @@ export function mayInherit(castle: Castle, { adopted, declared, metal }: CastleN
   return metal === undefined && (getLab(castle) === undefined || (adopted ?? declared) !== undefined);
 }
 
+export interface LiveGuest extends Memberships {
+  readonly guest: Guest;
+  readonly host: string;
+  readonly options: Readonly<Record<string, string>>;
+}
+
 /** @param pool that of all new machines, which none has to inherit */
-export async function readLive(api: Api, guest: Guest, pool: string | undefined) {
+export async function readLive(api: Api, guest: Guest, pool: string | undefined): Promise<LiveGuest> {
   const [options, memberships] = await Promise.all([
     api.client.options(guest, "next", api.signal),
     readMemberships(api, guest.pool === pool ? { ...guest, pool: undefined } : guest),
@@ -101,8 +108,22 @@ export async function readLive(api: Api, guest: Guest, pool: string | undefined)
   };
 }
 
+interface LiveMachine {
+  readonly memberships: readonly Membership[];
+  readonly node: CastleNode;
+  readonly address: string;
+  readonly lacksDisks: boolean;
+  readonly unread: Memberships["unread"];
+  readonly guest: Guest;
+  readonly host: string;
+  readonly options: Readonly<Record<string, string>>;
+}
+
 /** The machines of these nodes that can be read, and are neither half created nor half deleted. */
-async function listLive(query: InheritanceQuery, nodes: readonly CastleNode[]) {
+async function listLive(
+  query: InheritanceQuery,
+  nodes: readonly CastleNode[],
+): Promise<readonly LiveMachine[]> {
   const { castle, connection, client, signal } = query;
   const [hosts, machines, holders] = await Promise.all([
     client.hosts(signal),
@@ -129,12 +150,12 @@ function isUnfinished({ tags, lock = "" }: Guest): boolean {
   return tags.includes(UNSHAPED_TAG) || tags.includes(JOINING_TAG) || /^(create|destroy)/.test(lock);
 }
 
-export function listPendingKinds(tags: readonly string[]) {
+export function listPendingKinds(tags: readonly string[]): readonly Kind[] {
   return KINDS.filter((kind) => tags.includes(PENDING_TAG + kind));
 }
 
 /** The record has what the machine does not show, and what is pending. */
-function complete(live: Awaited<ReturnType<typeof listLive>>[number], records: Records): Predecessor {
+function complete(live: LiveMachine, records: Records): Predecessor {
   const record = records.get(live.node.name);
   if (record === undefined) return live;
   const pending = listPendingKinds(parseTags(live.options["tags"]));

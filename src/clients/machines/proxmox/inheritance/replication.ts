@@ -6,7 +6,7 @@ import type { CastleNode } from "../../../../spec/castle.ts";
 import { isCloudInitDrive } from "../cloud-init.ts";
 import { readStorage } from "../option-parts.ts";
 import { findOwnMachine, joinTags, parseTags } from "../ownership.ts";
-import type { MachineOptions, ProxmoxQuery } from "../proxmox-client.ts";
+import type { MachineOptions, ProxmoxQuery, Guest } from "../proxmox-client.ts";
 import { isRefusal } from "../proxmox-failure.ts";
 import { adapt } from "./adapt.ts";
 import { PENDING_TAG } from "./layout.ts";
@@ -29,7 +29,7 @@ export const NO_COMMON_BASE = /No common base snapshot on volume\(s\) (\S+)/;
 export type JobOwner = Pick<CastleNode, "name" | "vmid">;
 
 /** The jobs of these nodes' machines, with the results of their last runs. Leaves out hosts that are offline. */
-export async function listJobs(query: ProxmoxQuery, nodes: readonly JobOwner[]) {
+export async function listJobs(query: ProxmoxQuery, nodes: readonly JobOwner[]): Promise<readonly Job[]> {
   const { castle, client, signal } = query;
   if (nodes.length === 0 || !castle.nodes.some((node) => mayInherit(castle, node))) return [];
   const all = await readRows(query, "cluster/replication");
@@ -47,7 +47,13 @@ export async function listJobs(query: ProxmoxQuery, nodes: readonly JobOwner[]) 
   return found;
 }
 
-type Job = Awaited<ReturnType<typeof listJobs>>[number];
+interface Job {
+  readonly node: JobOwner;
+  readonly guest: Guest;
+  readonly id: string;
+  readonly target: string;
+  readonly fields: Record<string, string>;
+}
 
 /** `kept` says why the job cannot be removed, so that its replicas stay. */
 type Removal = Job & { readonly kept: string | undefined };

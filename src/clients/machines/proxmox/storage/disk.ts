@@ -10,11 +10,18 @@ import type { Disk } from "../virtual-machine.ts";
 /** The last id before the workers'. */
 const HOLDER_OFFSET = 99;
 
+export interface HolderSpec {
+  readonly vmid: number;
+  readonly host: string;
+  readonly name: string;
+  readonly tags: readonly [`storage.${string}`];
+}
+
 /**
  * Proxmox destroys a disk with the VM whose id is in the disk's name. The disks of `storage` have the id of the holder,
  * a protected VM that never starts and lacks the cluster's tag.
  */
-export function specifyHolder({ name, nodes, hypervisor }: Castle) {
+export function specifyHolder({ name, nodes, hypervisor }: Castle): HolderSpec {
   // There is no node if all are physical machines.
   const { vmid, hasOwnVmId, host } = nodes[0] ?? {
     vmid: 0,
@@ -37,8 +44,15 @@ export function formatDiskName(castle: Castle, holder: number, node: string): st
   return `vm-${holder}-${encryptsDisk(castle, node) ? "luks" : "data"}-${node}`;
 }
 
+export interface DataDiskVolume {
+  readonly volume: string;
+  readonly datastore: string;
+  readonly node: string;
+  readonly isEncrypted: boolean;
+}
+
 /** Undefined: the volume is not a data disk of this holder. */
-export function parseVolume(volume: string, holder: number) {
+export function parseVolume(volume: string, holder: number): DataDiskVolume | undefined {
   const pattern = new RegExp(String.raw`^([^:]+):(?:.*/)?vm-${holder}-(luks|data)-([-a-z\d]+)(?:\.\w+)?$`);
   const [, datastore, kind, node] = pattern.exec(volume) ?? [];
   if (datastore === undefined || node === undefined) return undefined;

@@ -6,6 +6,7 @@ import type { ClusterView } from "../offline-hosts.ts";
 import { parseParts } from "../option-parts.ts";
 import type { ProxmoxQuery } from "../proxmox-client.ts";
 import { findStorageSlot, parseVolume, specifyHolder, specifyStorageDisk } from "./disk.ts";
+import type { ListedVolume } from "../proxmox-responses.ts";
 
 export interface DiskInventory extends ClusterView {
   /** Undefined: it does not exist. */
@@ -84,12 +85,20 @@ export async function readDiskInventory(query: ProxmoxQuery, view?: ClusterView)
   return { hosts, guests, holder, notes, disks, lost: missing.filter((disk) => !mayExist(disk)) };
 }
 
+interface DatastoreListing {
+  readonly host: string;
+  readonly datastore: string;
+  readonly isShared: boolean;
+  /** Undefined if they cannot be listed. */
+  readonly volumes: readonly ListedVolume[] | undefined;
+}
+
 /** `volumes` is undefined for a datastore that cannot be read. */
 async function listHost(
   { castle, connection, client, signal }: ProxmoxQuery,
   host: string,
   noted: readonly StoredDisk[],
-) {
+): Promise<readonly DatastoreListing[]> {
   const storages = await client.storages(host, signal);
   const datastores = new Set([
     ...storages
@@ -109,7 +118,7 @@ async function listHost(
   );
 }
 
-function collectDisks(listings: Awaited<ReturnType<typeof listHost>>, holder: number): readonly StoredDisk[] {
+function collectDisks(listings: readonly DatastoreListing[], holder: number): readonly StoredDisk[] {
   const disks = new Map<string, StoredDisk>();
   for (const { host, isShared, volumes = [] } of listings) {
     for (const { volid, size = 0 } of volumes) {

@@ -15,8 +15,13 @@ const FLUX_RECONCILE = "kustomize.toolkit.fluxcd.io/reconcile";
 
 const sourceShape = z.object({ apiGroup: z.string().nullish(), kind: z.string(), name: z.string() });
 
+export interface DataSource {
+  readonly name: string;
+  readonly isPopulator: boolean;
+}
+
 /** A populator, such as VolSync, has its data outside the cluster. A snapshot or a cloned claim is gone with the cluster. */
-export function findSource({ spec }: Definition) {
+export function findSource({ spec }: Definition): DataSource | undefined {
   const source = sourceShape.safeParse(spec["dataSourceRef"] ?? spec["dataSource"]).data;
   if (source === undefined) return undefined;
   const isPopulator = !["", "snapshot.storage.k8s.io"].includes(source.apiGroup ?? "");

@@ -97,8 +97,18 @@ export async function addArchives(
   });
 }
 
+export interface ArchiveRecovery {
+  readonly defect: string | undefined;
+  readonly obstacle: string | undefined;
+}
+
 /** What the Cluster would do now without its claims. Undefined: it does not exist. */
-export async function readRecovery(api: Api, key: Claim, archive: WalArchive, signal: AbortSignal) {
+export async function readRecovery(
+  api: Api,
+  key: Claim,
+  archive: WalArchive,
+  signal: AbortSignal,
+): Promise<ArchiveRecovery | undefined> {
   const cluster = await find(api, Clusters, { ...key, signal });
   if (cluster === undefined) return undefined;
   const stores = (await listIfServed(api, ObjectStores, { namespace: key.namespace, signal })) ?? [];
