@@ -1,6 +1,6 @@
-import { API_VERSION } from "../src/cli/documents.ts";
 import { median } from "./median.ts";
 import type { Measurement, Section } from "./section.ts";
+import { API_VERSION } from "../src/formats/kubernetes-keys.ts";
 
 export interface Answer {
   readonly section: Section;

@@ -25,9 +25,7 @@ import { labDocuments } from "../lab/documents.ts";
 import { partsDocuments } from "../parts/documents.ts";
 import { specDocuments } from "../spec/command-documents.ts";
 import type { Infer } from "../support/documents.ts";
-
-/** The first field of every document. */
-export const API_VERSION = "castle.dev/v1alpha1";
+import { API_VERSION } from "../formats/kubernetes-keys.ts";
 
 /**
  * All documents that `-o json` prints, each with the schema of its fields besides apiVersion and kind. Commands are

@@ -6,15 +6,13 @@ import { watchFailedRequests } from "../support/failed-requests.ts";
 import type { StepEvent } from "../support/journal/step.ts";
 import { askYesNo, canAsk } from "./confirm.ts";
 import type { CommandLine, Context } from "./context.ts";
-import type { API_VERSION, DocumentData, DocumentKind } from "./documents.ts";
+import type { DocumentData, DocumentKind } from "./documents.ts";
 import type { OutputFormat } from "./flags.ts";
 import { offerReport } from "./offer-report.ts";
 import { createLiveProgress } from "./progress/live.ts";
 import { createPlainProgress } from "./progress/plain.ts";
 import { collectWarnings, type Warning } from "../support/journal/warnings.ts";
-
-/** Repeated here because documents.ts loads zod, which commands do not need. */
-const apiVersion: typeof API_VERSION = "castle.dev/v1alpha1";
+import { API_VERSION } from "../formats/kubernetes-keys.ts";
 
 /** What a command prints: a JSON document of its kind, or text for people. */
 export type CommandResult = { readonly [K in DocumentKind]: ResultOf<K> }[DocumentKind] | PrintedResult;
@@ -176,7 +174,7 @@ function emitDocument<K extends DocumentKind>(
   kind: K,
   data: DocumentData<K>,
 ): void {
-  const document = { apiVersion, kind, ...data };
+  const document = { apiVersion: API_VERSION, kind, ...data };
   context.recordDocument?.(JSON.stringify(document));
   if (output !== "json") return;
   const addFileFlag = (_: string, value: unknown) =>

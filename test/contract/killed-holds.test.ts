@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { savedClaimShape } from "../../src/cluster/backup/files/contents.ts";
 import { pauseRemediation } from "../../src/clients/flux/remediation.ts";
-import { POLICY_NAME, SCOPE_ANNOTATION } from "../../src/clients/flux/remediation-policy.ts";
+import { POLICY_NAME } from "../../src/clients/flux/remediation-policy.ts";
 import { Policies } from "../../src/clients/kubernetes/model/admission.ts";
 import { find } from "../../src/clients/kubernetes/model/read.ts";
 import type { CastleRun } from "../../src/cluster/infrastructure/castle-run.ts";
@@ -12,6 +12,7 @@ import { deleteClaim } from "../../src/cluster/volumes/persistent-volumes.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { claim } from "../fixtures/pruning/items.ts";
+import { SCOPE_ANNOTATION } from "../../src/formats/kubernetes-keys.ts";
 
 const { signal } = new AbortController();
 // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- no claim is held

@@ -23,11 +23,11 @@ import {
 import { withBackupLease } from "../../src/cluster/backup/volumes/claims/lease.ts";
 import { surveyBackup } from "../../src/cluster/backup/volumes/claims/survey-backup.ts";
 import { listRecoveries, placeRecoveries, releaseHolds } from "../../src/cluster/backup/volumes/holds.ts";
-import { TEMPORARY_LABEL } from "../../src/manifests/platform/storage/layout.ts";
 import { deleteClaim } from "../../src/cluster/volumes/persistent-volumes.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
 import { canRunLab } from "../fixtures/parts.ts";
+import { TEMPORARY_LABEL } from "../../src/formats/kubernetes-keys.ts";
 
 const { signal } = new AbortController();
 const namespace = "family";

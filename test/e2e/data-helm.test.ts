@@ -1,6 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { buildPolicy } from "../../src/clients/kubernetes/model/admission.ts";
-import { TEMPORARY_LABEL } from "../../src/manifests/platform/storage/layout.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import {
   CHART_FILES,
@@ -11,6 +10,7 @@ import {
   release,
   toFiles,
 } from "../fixtures/pruning/items.ts";
+import { TEMPORARY_LABEL } from "../../src/formats/kubernetes-keys.ts";
 import { CastleCommand, EVENTUALLY } from "./castle-command.ts";
 import { ManifestsClone } from "./manifests-clone.ts";
 import { stopAfterFailure } from "./one-castle.ts";

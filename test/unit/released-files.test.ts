@@ -30,6 +30,7 @@ import {
   type ReleaseCommit,
 } from "../fixtures/released-files.ts";
 import { encodeKeys } from "../fixtures/simulation/world/snapshot.ts";
+import { fortressOnProxmox } from "../fixtures/talos/castle.ts";
 
 const now = () => new Date("2027-01-01");
 const isFrom = (first: ReleaseCommit, release: ReleaseCommit) => listReleasesFrom(first).includes(release);
@@ -97,10 +98,13 @@ describe("the secret store", () => {
       hosts: () => Promise.resolve(new Map()),
       machines: () => Promise.resolve([]),
     });
-    const hypervisor = { ...testCastle().hypervisor, kind: "proxmox" } as const;
-    const spec = partial<InheritanceQuery["castle"]>({ ...testCastle(), hypervisor: partial(hypervisor) });
-    const query = partial<InheritanceQuery>({ castle: spec, client, store: await openStore() });
-    expect(Object.fromEntries(await findPredecessors(query, spec.nodes))).toMatchObject({
+    const { nodes } = testCastle();
+    const query = partial<InheritanceQuery>({
+      castle: { ...fortressOnProxmox, nodes },
+      client,
+      store: await openStore(),
+    });
+    expect(Object.fromEntries(await findPredecessors(query, nodes))).toMatchObject({
       "fortress-cp-1": { host: "pve1", address: "192.168.1.211", options: { cores: "6" } },
     });
   });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { API_VERSION } from "../../src/cli/documents.ts";
 import { listSchemaViolations } from "../fixtures/schema-violations.ts";
+import { API_VERSION } from "../../src/formats/kubernetes-keys.ts";
 
 const node = { name: "cp-1", outcome: "wiped" };
 const reset = { kind: "CastleReset", castle: "home", nodes: [node] };

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { buildPolicy } from "../kubernetes/model/admission.ts";
 import type { KubernetesObject } from "../kubernetes/object.ts";
+import { SCOPE_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 
 /*
  * helm-controller writes a failure to a HelmRelease's status before it remediates, and stops if that write is refused.
@@ -9,7 +10,6 @@ import type { KubernetesObject } from "../kubernetes/object.ts";
  */
 
 export const POLICY_NAME = "castle-helm-remediation";
-export const SCOPE_ANNOTATION = "castle.dev/scope";
 
 export const scopeShape = z.object({
   /** When the last hold ended. Until then, the policy covers all releases. */

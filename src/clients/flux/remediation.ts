@@ -18,12 +18,12 @@ import {
 import { find, list, listIfServed, remove } from "../kubernetes/model/read.ts";
 import { PersistentVolumeClaims } from "../kubernetes/model/storage.ts";
 import { parseJson } from "../../support/json.ts";
+import { SCOPE_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 import { findDeployer, HelmReleases, Kustomizations } from "./model.ts";
 import {
   buildRemediationPolicy,
   findDeadline,
   POLICY_NAME,
-  SCOPE_ANNOTATION,
   type Scope,
   SUCCEEDED,
   scopeShape,

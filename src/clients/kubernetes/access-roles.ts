@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { ROLE_LABEL } from "../../formats/kubernetes-keys.ts";
 import { KubernetesApi } from "./api.ts";
 import { applyObjects } from "./apply.ts";
 import { unexpectedResponseError } from "./read-resource.ts";
@@ -32,7 +33,7 @@ export async function bindRole(api: KubernetesApi, role: KubernetesRole, signal:
   const bindings = CLUSTER_ROLES[role].map((name) => ({
     apiVersion: `${RBAC}/v1`,
     kind: "ClusterRoleBinding",
-    metadata: { name: `${group}:${name.replace("castle:", "")}`, labels: { "castle.dev/role": role } },
+    metadata: { name: `${group}:${name.replace("castle:", "")}`, labels: { [ROLE_LABEL]: role } },
     roleRef: { apiGroup: RBAC, kind: "ClusterRole", name },
     subjects: [{ apiGroup: RBAC, kind: "Group", name: group }],
   }));

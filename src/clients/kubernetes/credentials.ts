@@ -2,7 +2,8 @@ import { z } from "zod";
 import { omitUndefined, type Defined } from "../../spec/config-tree.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Secret } from "../../support/secret.ts";
-import { ALTERNATIVES, currentEntries } from "./kubeconfig.ts";
+import { ALTERNATIVES_EXTENSION } from "../../formats/kubernetes-keys.ts";
+import { currentEntries } from "./kubeconfig.ts";
 
 const entriesShape = z.object({
   cluster: z.object({
@@ -47,7 +48,7 @@ export function readCredentials(kubeconfig: Secret): ApiCredentials {
     });
   }
   const { cluster, user } = found;
-  const others = cluster.extensions?.find(({ name }) => name === ALTERNATIVES)?.extension;
+  const others = cluster.extensions?.find(({ name }) => name === ALTERNATIVES_EXTENSION)?.extension;
   return {
     server: new URL(cluster.server),
     alternatives: (alternativesShape.safeParse(others).data?.servers ?? []).map((server) => new URL(server)),

@@ -3,9 +3,7 @@ import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { Secret } from "../../support/secret.ts";
 import type { Credentials } from "../talos/talosconfig.ts";
-
-/** The kubeconfig extension in which castle lists other addresses of the API. kubectl ignores it. */
-export const ALTERNATIVES = "castle.dev/alternatives";
+import { ALTERNATIVES_EXTENSION } from "../../formats/kubernetes-keys.ts";
 
 const entry = z.record(z.string(), z.unknown());
 const contextShape = z.object({ cluster: z.string(), user: z.string() });
@@ -76,7 +74,7 @@ export function withServer(kubeconfig: Secret, server: string, alternatives: rea
   if (!Array.isArray(clusters) || clusters.length === 0) {
     throw new CastleError("kubernetes/kubeconfig", { message: "The kubeconfig has no cluster" });
   }
-  const extensions = [{ name: ALTERNATIVES, extension: { servers: alternatives } }];
+  const extensions = [{ name: ALTERNATIVES_EXTENSION, extension: { servers: alternatives } }];
   for (const index of clusters.keys()) {
     document.setIn(["clusters", index, "cluster", "server"], server);
     if (alternatives.length > 0) document.setIn(["clusters", index, "cluster", "extensions"], extensions);

@@ -6,6 +6,7 @@ import { canTalosSetLabel } from "../../spec/node-labels.ts";
 import { listUserPatches, translatePatches } from "../../spec/patch-translation.ts";
 import { choosesKubeletAddress, KUBELET_SUBNETS } from "../../spec/patched-subnets.ts";
 import type { Secret } from "../../support/secret.ts";
+import { CNI_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 import { buildStatedSettings } from "./adopted-settings.ts";
 import { OWN_API_SERVER } from "./config-text.ts";
 import { buildVolumePatches } from "./disk-encryption.ts";
@@ -56,15 +57,12 @@ export function buildPatches(
     ...ofUser,
     ...restoreLabels(node, ofUser),
     ...(node.role === "controlplane" && castle.network.cni === "cilium"
-      ? [nestAt("machine.nodeAnnotations", { [CILIUM_MARK]: "cilium" })]
+      ? [nestAt("machine.nodeAnnotations", { [CNI_ANNOTATION]: "cilium" })]
       : []),
     // The lab's registry stays as the last endpoint: no other has the images that castle builds.
     ...(replaced.includes(LAB_MIRROR) ? [nestAt(LAB_MIRROR, getAt(own, LAB_MIRROR))] : []),
   ];
 }
-
-/** An annotation of control planes. It tells `cni: cilium` from `none`, which are the same to Talos. */
-export const CILIUM_MARK = "castle.dev/cni";
 
 const LAB_MIRROR = "machine.registries.mirrors.*.endpoints";
 

@@ -10,6 +10,7 @@ import {
 } from "../../spec/maintenance.ts";
 import { listPhysical } from "../../spec/metal.ts";
 import { abortAfter } from "../../support/abort-after.ts";
+import { MAINTENANCE_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 import type { CastleRun } from "./castle-run.ts";
 import { queryRunningCluster } from "./cluster-access.ts";
 import { askProviders, type MachineSources } from "./providers.ts";
@@ -18,9 +19,6 @@ import { askProviders, type MachineSources } from "./providers.ts";
  * Maintenance is recorded twice, so that every operator sees it: on the machine, which works without Kubernetes, and on
  * the Node, which works for a physical machine and while the host that serves the hypervisor's API is off.
  */
-
-/** Its value is the host. */
-export const MAINTENANCE_ANNOTATION = "castle.dev/maintenance";
 
 /** Milliseconds for a hypervisor whose host may be the one in maintenance. */
 const HYPERVISOR_TIMEOUT_MS = 5_000;

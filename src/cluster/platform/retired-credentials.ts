@@ -11,10 +11,8 @@ import { GIT_SECRET, type GitAccess, readGitAccess } from "./gitops/git-access.t
 import { abortAfter } from "../../support/abort-after.ts";
 import { repositoryFromSpec } from "../infrastructure/infrastructure.ts";
 import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
+import { RETIRED_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 import type { PlatformRun } from "./platform-run.ts";
-
-/** On Flux's Secrets: the fingerprints of the credentials that a rotation has replaced, separated by commas. */
-export const RETIRED_ANNOTATION = "castle.dev/retired";
 
 /** Enough to compare two values without revealing them. */
 export function fingerprint(text: string | undefined): string | undefined {

@@ -8,10 +8,7 @@ import type { CastleNode } from "../../spec/castle.ts";
 import { canTalosSetLabel } from "../../spec/node-labels.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
-
-/** Annotations that list what castle has set, so that it removes nothing else. */
-const OWNED_LABELS = "castle.dev/labels";
-const OWNED_TAINTS = "castle.dev/taints";
+import { OWNED_LABELS_ANNOTATION, OWNED_TAINTS_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 
 type Taint = Pick<Node["spec"]["taints"][number], "key" | "value" | "effect">;
 
@@ -61,12 +58,12 @@ function planUpdate(node: CastleNode, { metadata, spec }: Node): NodeUpdate | un
   const labels = compareEntries(
     new Map(Object.entries(metadata.labels)),
     new Map(Object.entries(node.labels).filter(([key]) => !canTalosSetLabel(node, key))),
-    metadata.annotations[OWNED_LABELS],
+    metadata.annotations[OWNED_LABELS_ANNOTATION],
   );
   const taints = compareEntries(
     indexTaints(spec.taints),
     indexTaints(node.taints),
-    metadata.annotations[OWNED_TAINTS],
+    metadata.annotations[OWNED_TAINTS_ANNOTATION],
   );
   if (labels.isCurrent && taints.isCurrent) return undefined;
   const isChanged = (taint: Taint) => taints.changes.some(({ key }) => key === identifyTaint(taint));
@@ -83,7 +80,10 @@ function planUpdate(node: CastleNode, { metadata, spec }: Node): NodeUpdate | un
       metadata: {
         // The patch replaces the whole list of taints, which controllers write too.
         resourceVersion: metadata.resourceVersion,
-        annotations: { [OWNED_LABELS]: labels.owned ?? null, [OWNED_TAINTS]: taints.owned ?? null },
+        annotations: {
+          [OWNED_LABELS_ANNOTATION]: labels.owned ?? null,
+          [OWNED_TAINTS_ANNOTATION]: taints.owned ?? null,
+        },
         labels: Object.fromEntries(labels.changes.map(({ key, to }) => [key, to ?? null])),
       },
       spec: {

@@ -37,10 +37,10 @@ import {
   DEFAULT_CLASS,
   NAMESPACE_OBJECT,
   PROVISIONER,
-  PROVISIONER_NAME,
 } from "../volumes/storage-class.ts";
 import { requireAgreement } from "../infrastructure/agreement.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
+import { PROVISIONER_NAME } from "../../formats/kubernetes-keys.ts";
 import type { UpRun } from "./up-run.ts";
 
 type StorageRun = Pick<

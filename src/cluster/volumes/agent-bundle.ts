@@ -3,6 +3,7 @@ import { sha256 } from "../../support/sha256.ts";
 import { NODE_IMAGE } from "../../manifests/platform/storage/images.ts";
 import { STORAGE_NAMESPACE } from "../../manifests/platform/storage/layout.ts";
 import type { KubernetesObject } from "../../clients/kubernetes/object.ts";
+import { AGENT_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 
 /** For a container that needs nothing but the network. */
 export const UNPRIVILEGED = {
@@ -58,7 +59,7 @@ export function buildAgent(name: string, bundle: Buffer): Agent {
       metadata,
       binaryData: { bundle: bundle.toString("base64") },
     },
-    annotations: { "castle.dev/agent": sha256(bundle) },
+    annotations: { [AGENT_ANNOTATION]: sha256(bundle) },
     container: {
       name,
       image: NODE_IMAGE,

@@ -13,7 +13,8 @@ import {
   type Workload,
 } from "../../clients/kubernetes/model/workload.ts";
 import { changeIfExists } from "../../clients/kubernetes/read-resource.ts";
-import { type Claim, TEMPORARY_LABEL } from "../../manifests/platform/storage/layout.ts";
+import type { Claim } from "../../manifests/platform/storage/layout.ts";
+import { WAKE_ANNOTATION, TEMPORARY_LABEL } from "../../formats/kubernetes-keys.ts";
 
 /** A pod that uses a claim, or will when it starts. */
 export interface Consumer {
@@ -71,7 +72,7 @@ export async function wakeControllers(
 
 async function touch(api: KubernetesApi, path: string, signal: AbortSignal): Promise<void> {
   for (const value of ["true", null]) {
-    const body = { metadata: { annotations: { "castle.dev/wake": value } } };
+    const body = { metadata: { annotations: { [WAKE_ANNOTATION]: value } } };
     await changeIfExists(api, mergePatch(path, body, signal));
   }
 }

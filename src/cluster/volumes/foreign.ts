@@ -5,11 +5,9 @@ import { type Api, get, list } from "../../clients/kubernetes/model/read.ts";
 import { PersistentVolumes, volumeSpecShape } from "../../clients/kubernetes/model/storage.ts";
 import { getAt } from "../../spec/config-tree.ts";
 import { STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
+import { EXTERNAL_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 
 export const PROXMOX_DRIVER = "csi.proxmox.sinextra.dev";
-
-/** On a PersistentVolume, "true" or "false": whether its data is outside the nodes. */
-const EXTERNAL = "castle.dev/external";
 
 /** Rook puts its namespace before the names of Ceph's drivers, so its volumes do not match. */
 const EXTERNAL_DRIVERS: ReadonlySet<string> = new Set([
@@ -77,7 +75,7 @@ export async function selectExternal(
   const services = hasServer ? await list(api, Services, { signal }) : [];
   return volumes.filter(({ object }) => {
     const { metadata, spec } = object;
-    const declared = metadata.annotations?.[EXTERNAL];
+    const declared = metadata.annotations?.[EXTERNAL_ANNOTATION];
     if (declared !== undefined) return declared === "true";
     const server = findServer(object);
     if (services.some((one) => one.spec.clusterIP === server) || /\.svc(\.|$)/.test(server)) return false;

@@ -15,9 +15,10 @@ import {
 } from "../../clients/kubernetes/model/meta.ts";
 import { findOwner } from "../../clients/kubernetes/model/pod.ts";
 import { type Api, list } from "../../clients/kubernetes/model/read.ts";
-import { STORAGE_NAMESPACE, TEMPORARY_LABEL } from "../../manifests/platform/storage/layout.ts";
+import { STORAGE_NAMESPACE } from "../../manifests/platform/storage/layout.ts";
 import type { VolumeSelection } from "../../spec/castle.ts";
 import { matchesPattern } from "../../support/pattern.ts";
+import { TEMPORARY_LABEL } from "../../formats/kubernetes-keys.ts";
 import { findFolder, listAllVolumes } from "./foreign.ts";
 import { HOSTNAME } from "./persistent-volumes.ts";
 import { SYSTEM_FOLDER } from "./system-folders.ts";

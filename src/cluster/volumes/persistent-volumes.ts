@@ -19,12 +19,9 @@ import {
   type VolumeLocation,
   volumePath,
 } from "../../manifests/platform/storage/layout.ts";
+import { DELETABLE_ANNOTATION, NEW_VOLUME_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 import { isSameClaim } from "./names.ts";
 
-/** On a claim, with its UID: it has no data, so the provisioner may create an empty volume. */
-export const NEW_VOLUME = "castle.dev/new-volume";
-/** On a PersistentVolume: it may be deleted. */
-export const DELETABLE = "castle.dev/deletable";
 export const HOSTNAME = "kubernetes.io/hostname";
 
 const VOLUMES = listPath(PersistentVolumes);
@@ -124,8 +121,8 @@ export async function bindWaitingClaims(api: Api, signal: AbortSignal): Promise<
       return `resized to ${capacity.storage}`;
     }
     if (volume === undefined) {
-      if (annotations[NEW_VOLUME] === uid) return undefined;
-      const body = { metadata: { uid, annotations: { [NEW_VOLUME]: uid } } };
+      if (annotations[NEW_VOLUME_ANNOTATION] === uid) return undefined;
+      const body = { metadata: { uid, annotations: { [NEW_VOLUME_ANNOTATION]: uid } } };
       await write(api, { path: claimPath(object.metadata), body, signal });
       return "has no data, and gets a new volume";
     }
@@ -212,7 +209,7 @@ export async function deleteVolume(
   signal: AbortSignal,
 ): Promise<void> {
   const call = { path: `${VOLUMES}/${name}`, signal };
-  await write(api, { ...call, body: { metadata: { uid, annotations: { [DELETABLE]: "true" } } } });
+  await write(api, { ...call, body: { metadata: { uid, annotations: { [DELETABLE_ANNOTATION]: "true" } } } });
   await write(api, { ...call, method: "DELETE", body: { preconditions: { uid } } });
   // A finalizer keeps a bound volume, and comes back if it is removed before the deletion.
   await write(api, { ...call, body: { metadata: { uid, finalizers: null } } });

@@ -1,6 +1,6 @@
 import type { KubernetesObject } from "../../clients/kubernetes/object.ts";
 import { areaPath, STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
-import { DELETABLE, NEW_VOLUME } from "./persistent-volumes.ts";
+import { NEW_VOLUME_ANNOTATION, DELETABLE_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 
 interface Policy {
   readonly resource: string;
@@ -46,7 +46,7 @@ const NEW_VOLUMES: Policy = {
         "the class castle would keep the data of an ephemeral volume forever: use emptyDir, or another class",
     },
     {
-      expression: `${readAnnotation("object", NEW_VOLUME)} == object.metadata.uid`,
+      expression: `${readAnnotation("object", NEW_VOLUME_ANNOTATION)} == object.metadata.uid`,
       message:
         "castle is checking whether this claim already has data; if the pod stays Pending, run castle up",
     },
@@ -60,7 +60,7 @@ const KEPT_VOLUMES: Policy = {
   condition: `oldObject.spec.?storageClassName.orValue('') == '${STORAGE_CLASS}' && oldObject.spec.?local.path.orValue('').startsWith('${areaPath("volumes")}/')`,
   validations: [
     {
-      expression: `object != null || ${readAnnotation("oldObject", DELETABLE)} == 'true'`,
+      expression: `object != null || ${readAnnotation("oldObject", DELETABLE_ANNOTATION)} == 'true'`,
       message: "this volume leads a claim to its data; castle volumes delete NAMESPACE/CLAIM deletes both",
     },
     {

@@ -13,6 +13,7 @@ import {
   STORAGE_CLASS,
   STORAGE_NAMESPACE,
 } from "../../manifests/platform/storage/layout.ts";
+import { CONFIG_ANNOTATION, PROVISIONER_NAME } from "../../formats/kubernetes-keys.ts";
 import { HOSTNAME } from "./persistent-volumes.ts";
 import { buildPolicies } from "./policies.ts";
 
@@ -21,7 +22,6 @@ type StorageNodes = readonly Pick<CastleNode, "name" | "taints">[];
 
 export const PROVISIONER = "provisioner";
 export const DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class";
-export const PROVISIONER_NAME = "castle.dev/local-path";
 
 /** Privileged, because its pods mount folders of the nodes. */
 export const NAMESPACE_OBJECT = {
@@ -176,7 +176,7 @@ function buildProvisioner(nodes: StorageNodes, binder: Agent, etcd: string): Man
   const labels = { "app.kubernetes.io/name": PROVISIONER };
   const annotations = {
     ...binder.annotations,
-    "castle.dev/config": sha256(JSON.stringify(PROVISIONER_CONFIG)),
+    [CONFIG_ANNOTATION]: sha256(JSON.stringify(PROVISIONER_CONFIG)),
   };
   const gate = {
     name: "wait-for-castle-up",

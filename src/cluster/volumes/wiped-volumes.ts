@@ -2,21 +2,19 @@
 import type { Api } from "../../clients/kubernetes/model/read.ts";
 import { PersistentVolumes } from "../../clients/kubernetes/model/storage.ts";
 import { patchObject } from "../../clients/kubernetes/model/write.ts";
+import { WIPED_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 import type { VolumeObject } from "./foreign.ts";
-
-/** The UID of the volume's claim at that time. If another claim binds the volume, it may have data again. */
-const WIPED = "castle.dev/wiped";
 
 export async function markWiped(
   api: Api,
   { metadata, spec }: VolumeObject,
   signal: AbortSignal,
 ): Promise<void> {
-  const annotations = { [WIPED]: spec.claimRef?.uid };
+  const annotations = { [WIPED_ANNOTATION]: spec.claimRef?.uid };
   await patchObject(api, PersistentVolumes, { name: metadata.name, signal }, { metadata: { annotations } });
 }
 
 export function isWiped({ metadata, spec, status }: VolumeObject): boolean {
-  const claim = metadata.annotations?.[WIPED];
+  const claim = metadata.annotations?.[WIPED_ANNOTATION];
   return status?.phase === "Released" && claim !== undefined && claim === spec.claimRef?.uid;
 }

@@ -7,6 +7,7 @@ import { type Pod, Pods } from "../../clients/kubernetes/model/pod.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
 import { patchObject } from "../../clients/kubernetes/model/write.ts";
 import { port } from "../../manifests/platform/monitoring/names.ts";
+import { TESTED_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 
 /** A replica of Prometheus or Alertmanager. */
 export interface Server {
@@ -70,7 +71,7 @@ function openServer(
         api,
         Pods,
         { ...metadata, signal },
-        { metadata: { annotations: { "castle.dev/tested": now.toISOString() } } },
+        { metadata: { annotations: { [TESTED_ANNOTATION]: now.toISOString() } } },
       ),
   };
 }

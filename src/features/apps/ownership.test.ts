@@ -8,7 +8,8 @@ import {
 } from "../../../test/fixtures/app-cluster.ts";
 import { parseProxmoxCastle } from "../../../test/fixtures/proxmox-castle.ts";
 import { readClusterObjects } from "../../cluster/platform/apps/cluster-objects.ts";
-import { assertHostFree, assertNameFree, REMOVAL_ANNOTATION } from "./ownership.ts";
+import { REMOVAL_ANNOTATION } from "../../formats/kubernetes-keys.ts";
+import { assertHostFree, assertNameFree } from "./ownership.ts";
 import { describeRemoval, planRemoval, PRUNE } from "./plan-removal.ts";
 
 const { castle } = parseProxmoxCastle("registry.lan/castle");

@@ -7,16 +7,14 @@ import { Pods } from "../../clients/kubernetes/model/pod.ts";
 import { find, listMetadata } from "../../clients/kubernetes/model/read.ts";
 import { PersistentVolumeClaims } from "../../clients/kubernetes/model/storage.ts";
 import { objectName } from "../../clients/kubernetes/object.ts";
-import { APP_ANNOTATION, appKustomization, RESERVED_FOLDERS } from "../../manifests/platform/app-names.ts";
+import { appKustomization, RESERVED_FOLDERS } from "../../manifests/platform/app-names.ts";
 import { FLUX_NAMESPACE } from "../../manifests/platform/flux-controller.ts";
 import { siteNamespace } from "../../manifests/platform/site-names.ts";
 import { listRoutes } from "../../cluster/platform/apps/addresses.ts";
 import type { ClusterObjects } from "../../cluster/platform/apps/cluster-objects.ts";
 import { describeApps } from "../../cluster/platform/apps/list-apps.ts";
+import { REMOVAL_ANNOTATION, APP_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 import type { AppRun } from "./app-run.ts";
-
-/** On a namespace that `castle app remove` has yet to delete, with the application's name. */
-export const REMOVAL_ANNOTATION = "castle.dev/remove-with";
 
 export interface OwnedObjects {
   readonly deployers: readonly Deployer[];

@@ -7,9 +7,10 @@ import { CustomResourceDefinitions, Namespaces } from "../../clients/kubernetes/
 import { isTerminating, type Metadata, objectShape, text } from "../../clients/kubernetes/model/meta.ts";
 import { type Api, find, list, listIfServed, listMetadata } from "../../clients/kubernetes/model/read.ts";
 import { PersistentVolumeClaims, PersistentVolumes } from "../../clients/kubernetes/model/storage.ts";
+import { REMOVAL_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 import type { AppRun } from "./app-run.ts";
 import { assertNotSuspended } from "./flux.ts";
-import { findOwned, REMOVAL_ANNOTATION } from "./ownership.ts";
+import { findOwned } from "./ownership.ts";
 
 export const PRUNE = "kustomize.toolkit.fluxcd.io/prune";
 

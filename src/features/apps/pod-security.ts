@@ -3,6 +3,7 @@ import { findChartNeeds } from "../../cluster/examination/chart-needs.ts";
 import { mergePatch, objectPath } from "../../clients/kubernetes/model/kind.ts";
 import { listMetadata } from "../../clients/kubernetes/model/read.ts";
 import { Jobs, WORKLOAD_KINDS } from "../../clients/kubernetes/model/workload.ts";
+import { RETRIED_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 import type { AppRun } from "./app-run.ts";
 import { findPodSecurity } from "./folder.ts";
 import { type ChartSettings, type Files, NAMESPACE_FILE, type PodSecurityLevel } from "./manifests.ts";
@@ -33,7 +34,7 @@ export function selectPodSecurity(
 
 /** After a rejected pod, a controller waits up to 1000 s to try again, unless its workload changes. */
 export async function retryRejectedPods({ api, name, now, signal }: AppRun): Promise<void> {
-  const body = { metadata: { annotations: { "castle.dev/retriedAt": now().toISOString() } } };
+  const body = { metadata: { annotations: { [RETRIED_ANNOTATION]: now().toISOString() } } };
   for (const kind of [...WORKLOAD_KINDS, Jobs]) {
     for (const { metadata } of await listMetadata(api, kind, { namespace: name, signal })) {
       // If this is refused, the controller tries again by itself.

@@ -11,10 +11,10 @@ import { objectName } from "../../clients/kubernetes/object.ts";
 import { changeIfExists } from "../../clients/kubernetes/read-resource.ts";
 import type { Effect } from "../../cluster/infrastructure/effects.ts";
 import { forgetWorkloadCertificates } from "../../cluster/platform/certificates/workload-certificates.ts";
+import { REMOVAL_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 import { type AppRun, waitInStep } from "./app-run.ts";
 import { checkFlux, describeFailure, requestFetch } from "./flux.ts";
 import { commitFolder, readFolder } from "./folder.ts";
-import { REMOVAL_ANNOTATION } from "./ownership.ts";
 import { describeRemoval, planRemoval, PRUNE, type Removal } from "./plan-removal.ts";
 
 /**

@@ -1,12 +1,12 @@
 import { expect, it } from "vitest";
 import { healthyExamination } from "../../../test/fixtures/examination/healthy.ts";
 import { listSchemaViolations } from "../../../test/fixtures/schema-violations.ts";
-import { API_VERSION } from "../../cli/documents.ts";
 import { judgeHealth } from "../../cluster/examination/health.ts";
 import { parseSpec } from "../../spec/parse.ts";
 import { composeDashboard } from "./compose.ts";
 import { type Failure, type MachineReading, NO_READINGS, type Readings } from "./readings.ts";
 import { apiAddress } from "../../spec/control-planes.ts";
+import { API_VERSION } from "../../formats/kubernetes-keys.ts";
 
 const parsed = parseSpec("castle: fortress\nhypervisor: lab\n", "castle.yaml");
 if ("problems" in parsed) throw new Error("the spec has problems");

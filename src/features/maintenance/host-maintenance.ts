@@ -24,7 +24,7 @@ import {
 import { withDirectApi } from "../../cluster/infrastructure/direct-api.ts";
 import { findMember, readEtcdMembership } from "../../cluster/infrastructure/etcd/membership.ts";
 import { listMachines } from "../../cluster/infrastructure/machines.ts";
-import { findMaintenance, MAINTENANCE_ANNOTATION } from "../../cluster/infrastructure/maintenance.ts";
+import { findMaintenance } from "../../cluster/infrastructure/maintenance.ts";
 import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { getShare } from "../../cluster/infrastructure/providers.ts";
 import { SHUTDOWN_TIMEOUT_MS } from "../../cluster/node/change-node.ts";
@@ -44,6 +44,7 @@ import {
   type Placement,
   readPlacement,
 } from "../../cluster/node/drain/placement.ts";
+import { MAINTENANCE_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 import type { Outage } from "./documents.ts";
 
 export interface HostPlan {

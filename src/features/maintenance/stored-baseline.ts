@@ -4,9 +4,7 @@ import { list } from "../../clients/kubernetes/model/read.ts";
 import { parseJson } from "../../support/json.ts";
 import { type Baseline, baselineShape } from "../../cluster/node/drain/baseline.ts";
 import { patchNode } from "../../cluster/node/drain/cordon.ts";
-
-/** On one Node of a host in maintenance, because another operator may end it. */
-const ANNOTATION = "castle.dev/ready-before";
+import { READY_BEFORE_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 
 type Named = readonly { readonly name: string }[];
 
@@ -22,7 +20,7 @@ export async function storeBaseline(
     await patchNode(
       api,
       node.metadata.name,
-      { annotations: { [ANNOTATION]: JSON.stringify(baseline) } },
+      { annotations: { [READY_BEFORE_ANNOTATION]: JSON.stringify(baseline) } },
       signal,
     );
 }
@@ -33,16 +31,19 @@ export async function loadBaseline(
   signal: AbortSignal,
 ): Promise<Baseline | undefined> {
   const [holder] = await listHolders(api, nodes, signal);
-  return baselineShape.safeParse(parseJson(holder?.annotations[ANNOTATION] ?? "")).data;
+  return baselineShape.safeParse(parseJson(holder?.annotations[READY_BEFORE_ANNOTATION] ?? "")).data;
 }
 
 export async function forgetBaseline(api: KubernetesApi, nodes: Named, signal: AbortSignal): Promise<void> {
   for (const { name } of await listHolders(api, nodes, signal))
-    await patchNode(api, name, { annotations: { [ANNOTATION]: null } }, signal);
+    await patchNode(api, name, { annotations: { [READY_BEFORE_ANNOTATION]: null } }, signal);
 }
 
 async function listHolders(api: KubernetesApi, nodes: Named, signal: AbortSignal) {
   return (await list(api, Nodes, { signal }))
     .map(({ metadata }) => metadata)
-    .filter(({ name, annotations }) => ANNOTATION in annotations && nodes.some((node) => node.name === name));
+    .filter(
+      ({ name, annotations }) =>
+        READY_BEFORE_ANNOTATION in annotations && nodes.some((node) => node.name === name),
+    );
 }

@@ -5,6 +5,7 @@ import { STORAGE_NAMESPACE } from "../../manifests/platform/storage/layout.ts";
 import { quoteMessage } from "../../support/quote.ts";
 import type { DrilledApplication } from "../backup/documents.ts";
 import type { SnapshotPod } from "../../cluster/backup/files/saved-pods.ts";
+import { BACKUP_VERIFY_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 import { NOT_BACKED_UP, type TwinVolume } from "./twin-volumes.ts";
 import { explainNotReady } from "./workloads.ts";
 
@@ -63,8 +64,8 @@ function judge(
   claims: readonly string[],
   pods: readonly Pod[],
 ): Judgment {
-  if (pods.some(({ metadata }) => metadata.annotations["castle.dev/backup-verify"] === "false"))
-    return untested("its pods have the annotation castle.dev/backup-verify");
+  if (pods.some(({ metadata }) => metadata.annotations[BACKUP_VERIFY_ANNOTATION] === "false"))
+    return untested(`its pods have the annotation ${BACKUP_VERIFY_ANNOTATION}`);
   const [volumes, lack] = [twin.volumes.filter(({ claim }) => claims.includes(claim)), twin.lacks.get(name)];
   const isUnprotected = volumes.some(({ reason }) => reason === NOT_BACKED_UP);
   const problems = (pods.length === 0 ? [undefined] : pods).flatMap((pod) => findProblem(twin, pod) ?? []);

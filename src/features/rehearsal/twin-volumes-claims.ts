@@ -9,6 +9,7 @@ import { createObject, patchObject } from "../../clients/kubernetes/model/write.
 import { SHARED_MOUNT_POINT } from "../../lab/machine/names.ts";
 import { findFolder, isOnDataDisk, listAllVolumes } from "../../cluster/volumes/foreign.ts";
 import { STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
+import { NO_DATA_ANNOTATION, TWIN_PROVISIONER } from "../../formats/kubernetes-keys.ts";
 import { ANY_NODE } from "./twin-volumes-snapshot.ts";
 import { createEmptyVolume, type TwinVolume } from "./twin-volumes.ts";
 
@@ -48,8 +49,6 @@ const PodVolumes = defineKind("v1", "Pod", {
 });
 
 const PROVISIONED = "pv.kubernetes.io/provisioned-by";
-/** On a new volume: why it has no folder. */
-const NO_DATA = "castle.dev/no-data";
 /** The folders of a node that hold no application's data. */
 const SYSTEM_PATH =
   /^\/(?:|dev|sys|proc|run|etc|lib|usr|tmp|opt\/cni|var\/(?:run|log|lib\/(?:kubelet|containerd|cni|calico)))(?:\/|$)/;
@@ -80,7 +79,7 @@ export async function bindNewClaims({ api, volumes, folder, signal }: TwinStorag
     // A provisioner that runs on the twin would choose the same name, so only one of the two succeeds.
     const metadata = {
       name: `pvc-${uid}`,
-      annotations: { [PROVISIONED]: "castle.dev/twin", [NO_DATA]: reason },
+      annotations: { [PROVISIONED]: TWIN_PROVISIONER, [NO_DATA_ANNOTATION]: reason },
     };
     const spec = {
       ...bound,
@@ -145,7 +144,7 @@ function explainLack(
   volume: ObjectOf<typeof PersistentVolumes>,
 ): string | undefined {
   const { name, annotations, creationTimestamp = taken } = volume.metadata;
-  const reason = annotations[NO_DATA] ?? volumes.find((one) => one.name === name)?.reason;
+  const reason = annotations[NO_DATA_ANNOTATION] ?? volumes.find((one) => one.name === name)?.reason;
   if (reason !== undefined || findFolder(volume)?.startsWith(`${SHARED_MOUNT_POINT}/`) === true)
     return reason;
   const isNew = PROVISIONED in annotations && Date.parse(creationTimestamp) > Date.parse(taken);

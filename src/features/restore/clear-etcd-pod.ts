@@ -3,6 +3,7 @@ import type { MachinePatch } from "../../spec/castle.ts";
 import { getAt, getList, omitAt, setAt } from "../../spec/config-tree.ts";
 import type { Secret } from "../../support/secret.ts";
 import { joinDocuments, splitDocuments } from "../../clients/talos/config-text.ts";
+import { ATTEMPT_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 
 /* The static pod that removes etcd's data and nothing else: docs/concepts/decisions/restore-from-a-snapshot.md. */
 
@@ -49,7 +50,7 @@ export function addClearPod(config: string, image: string, bootId: string): Secr
     apiVersion: "v1",
     kind: "Pod",
     // The kubelet does not run a completed pod again unless it differs.
-    metadata: { name: NAME, namespace: "kube-system", annotations: { "castle.dev/attempt": randomUUID() } },
+    metadata: { name: NAME, namespace: "kube-system", annotations: { [ATTEMPT_ANNOTATION]: randomUUID() } },
     spec: {
       hostNetwork: true,
       hostPID: true,

@@ -2,6 +2,7 @@ import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { Nodes } from "../../clients/kubernetes/model/core.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
 import { patchNode } from "../../cluster/node/drain/cordon.ts";
+import { TALOS_STEP_ANNOTATIONS } from "../../formats/kubernetes-keys.ts";
 
 /** The Talos that a node keeps in its other slot. Earlier versions of castle recorded only `before` and `after`. */
 export interface PreviousSystem {
@@ -17,22 +18,12 @@ export interface PreviousSystem {
   readonly bootId: string | undefined;
 }
 
-/** Set on each node that the last Talos step changed. A replaced node has none. */
-const ANNOTATIONS = {
-  before: "castle.dev/talos-before",
-  after: "castle.dev/talos-after",
-  schematic: "castle.dev/schematic-before",
-  wanted: "castle.dev/schematic-after",
-  hadGuestAgent: "castle.dev/guest-agent-before",
-  bootId: "castle.dev/install-boot-id",
-} as const;
-
 export async function listPreviousSystems(
   api: KubernetesApi,
   signal: AbortSignal,
 ): Promise<readonly PreviousSystem[]> {
   return (await list(api, Nodes, { signal })).flatMap(({ metadata: { name, annotations } }) => {
-    const read = (field: keyof typeof ANNOTATIONS) => annotations[ANNOTATIONS[field]];
+    const read = (field: keyof typeof TALOS_STEP_ANNOTATIONS) => annotations[TALOS_STEP_ANNOTATIONS[field]];
     const [before, after] = [read("before"), read("after")];
     if (before === undefined || after === undefined) return [];
     return {
@@ -71,6 +62,6 @@ export async function forgetPreviousSystem(
 
 function toAnnotations(fields: Readonly<Record<string, string | boolean | undefined>>) {
   return Object.fromEntries(
-    Object.entries(ANNOTATIONS).map(([field, key]) => [key, fields[field]?.toString() ?? null]),
+    Object.entries(TALOS_STEP_ANNOTATIONS).map(([field, key]) => [key, fields[field]?.toString() ?? null]),
   );
 }

@@ -7,9 +7,6 @@ import type { GitopsSettings } from "../../spec/castle.ts";
  */
 export const APPS = "castle-apps";
 
-/** The annotation with the folder's name, on the Kustomization of a folder in PATH/apps. */
-export const APP_ANNOTATION = "castle.dev/app";
-
 /** Folders in PATH/apps that are not applications. */
 export const RESERVED_FOLDERS: readonly string[] = ["charts", "templates"];
 

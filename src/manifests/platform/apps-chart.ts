@@ -1,4 +1,5 @@
-import { APP_ANNOTATION, appKustomization, APPS, RESERVED_FOLDERS } from "./app-names.ts";
+import { appKustomization, APPS, RESERVED_FOLDERS } from "./app-names.ts";
+import { APP_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 
 /**
  * The chart that creates a Kustomization for each folder in PATH/apps (docs/concepts/decisions/a-kustomization-for-each-app.md).

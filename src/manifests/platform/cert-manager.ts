@@ -1,6 +1,7 @@
 import { stringify } from "yaml";
 import type { Castle } from "../../spec/castle.ts";
 import { sha256 } from "../../support/sha256.ts";
+import { CONFIG_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 import { IMAGES, MANIFESTS } from "./cert-manager-parts.ts";
 import { checkAtIngress, selectNameServers } from "./challenge-checks.ts";
 import type { ComponentFiles, Descriptor, References, RenderInput } from "./component.ts";
@@ -150,7 +151,7 @@ function workload(wanted: Workload): readonly Manifest[] {
       matchLabels: selector(NAME, name),
       annotations: {
         // A mounted file takes minutes to update; a new pod sees the change immediately.
-        "castle.dev/config": sha256(text).slice(0, 16),
+        [CONFIG_ANNOTATION]: sha256(text).slice(0, 16),
         ...annotateMetrics(METRICS.containerPort),
       },
       pod: {

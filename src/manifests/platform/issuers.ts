@@ -81,8 +81,6 @@ export function issuerAnnotations(issuer: string): Readonly<Record<string, strin
   };
 }
 export const ISSUER_ANNOTATION = "cert-manager.io/issuer-name";
-/** The ACME directory of a site's issuer, on the Secret with its certificate. */
-export const DIRECTORY_ANNOTATION = "castle.dev/acme-directory";
 
 /** Secrets for issuers in cert-manager's namespace, with the value under the key `secret`. */
 export function issuerSecretName(issuer: string, purpose: "dns" | "eab"): string {

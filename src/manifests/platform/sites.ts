@@ -1,8 +1,9 @@
 import type { Castle, Site } from "../../spec/castle.ts";
 import { findClusterDns } from "../../spec/patch-facts.ts";
+import { DIRECTORY_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 import { type Descriptor, OWN_REGISTRY, type RenderInput } from "./component.ts";
 import { plain, secure } from "./entry-points.ts";
-import { DIRECTORY_ANNOTATION, type Issuer, ISSUER_KIND, siteIssuer } from "./issuers.ts";
+import { type Issuer, ISSUER_KIND, siteIssuer } from "./issuers.ts";
 import { labels, selector } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
 import { renderBudget, renderDeployment, renderNamespace, renderService } from "./objects.ts";

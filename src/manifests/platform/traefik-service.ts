@@ -1,11 +1,9 @@
 import type { Castle } from "../../spec/castle.ts";
+import { PROVIDER_LABEL } from "../../formats/kubernetes-keys.ts";
 import { plain, secure, servicePort } from "./entry-points.ts";
 import { selector } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
 import { ingressAddress } from "./pool.ts";
-
-/** Names the Service's load balancer, unless that is castle's MetalLB. */
-export const PROVIDER_LABEL = "castle.dev/load-balancer";
 
 const ADDRESS_ANNOTATIONS = { metallb: "metallb.io/loadBalancerIPs", cilium: "lbipam.cilium.io/ips" };
 

@@ -1,7 +1,7 @@
 import { Kustomizations } from "../../clients/flux/model.ts";
 import { objectShape } from "../../clients/kubernetes/model/meta.ts";
-import { APP_ANNOTATION } from "../platform/app-names.ts";
 import { quoteFileName, quoteForShell } from "../../support/quote.ts";
+import { APP_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 import { findFluxOwner } from "./objects/flux-objects.ts";
 import type { ManifestInput } from "./objects/input.ts";
 import { parseObject } from "./objects/live-objects.ts";

@@ -1,5 +1,6 @@
 import { groupBy } from "es-toolkit";
 import { z } from "zod";
+import { BACKUP_STOP_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 import type { HeldVolume } from "./contents.ts";
 
 /* What castle says about a snapshot that may not be the state of one moment. */
@@ -40,7 +41,7 @@ export function describeInconsistentDatabase(held: ConsistencyRecord): DatabaseF
   const remedy =
     stopped === true
       ? "Its pods were stopped already, so remove that cause"
-      : `Add the annotation castle.dev/backup-stop: "true" to the pod's template`;
+      : `Add the annotation ${BACKUP_STOP_ANNOTATION}: "true" to the pod's template`;
   return {
     message: `The backup of ${claim} may be corrupt: it is ${describeConsistency(held)}. ${remedy}`,
     hint: "then run castle backup; see docs/tasks/backup-databases.md",

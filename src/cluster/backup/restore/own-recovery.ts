@@ -2,13 +2,9 @@ import type { WalArchive } from "../files/contents.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { Api } from "../../../clients/kubernetes/model/read.ts";
 import { tryPoll } from "../../../support/poll.ts";
-import {
-  RECOVERY_GUIDE,
-  RESTORE_FROM,
-  readRecovery,
-  type ArchiveRecovery,
-} from "../volumes/claims/wal-archive.ts";
+import { RECOVERY_GUIDE, readRecovery, type ArchiveRecovery } from "../volumes/claims/wal-archive.ts";
 import { type Claim, formatClaim } from "../../../manifests/platform/storage/layout.ts";
+import { RESTORE_FROM_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 import type { RecoverySession } from "./recovery-session.ts";
 
 interface LostDatabase {
@@ -51,7 +47,7 @@ export async function awaitOwnRecovery(
   if (defect !== undefined)
     throw new CastleError("volume/not-restored", {
       message: `The WAL archive ${archive.name} of the database ${name} may be older than castle's backup: ${defect}`,
-      hint: `to get castle's backup, which leaves the archive as it is: ${restore}. To use the archive anyway, annotate the Cluster with ${RESTORE_FROM}=archive`,
+      hint: `to get castle's backup, which leaves the archive as it is: ${restore}. To use the archive anyway, annotate the Cluster with ${RESTORE_FROM_ANNOTATION}=archive`,
     });
   if (obstacle !== undefined)
     throw new CastleError("volume/not-restored", {

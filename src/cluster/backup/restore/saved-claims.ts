@@ -26,6 +26,7 @@ import { findRestore } from "../../infrastructure/effects.ts";
 import type { RecoveryRun } from "./recovery-run.ts";
 import { toRecovery } from "./restore-effects.ts";
 import { type ReadingRun, readIntactRecord } from "../../../clients/secrets/record.ts";
+import { CLAIMS_RECREATED_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 
 const savedShape = z.object({
   /** The UID of the cluster that has these claims. */
@@ -38,9 +39,6 @@ const savedShape = z.object({
 });
 type Saved = z.infer<typeof savedShape>;
 type StoreRun = Pick<CastleRun, "castle" | "effects" | "store" | "signal">;
-
-/** On castle's namespace, for checkouts whose store does not know yet that this cluster has its claims. */
-const RECREATED = "castle.dev/claims-recreated";
 
 /** Whether the data may outlive the cluster although a new claim from an operator or a provisioner would not find it. */
 function maySurvive({ claim, place }: SavedClaim): boolean {
@@ -134,8 +132,9 @@ export function mergeClaims(first: readonly SavedClaim[], second: readonly Saved
 
 async function hasClaims(api: Api, signal: AbortSignal): Promise<boolean> {
   return (
-    (await find(api, Namespaces, { name: STORAGE_NAMESPACE, signal }))?.metadata.annotations[RECREATED] !==
-    undefined
+    (await find(api, Namespaces, { name: STORAGE_NAMESPACE, signal }))?.metadata.annotations[
+      CLAIMS_RECREATED_ANNOTATION
+    ] !== undefined
   );
 }
 
@@ -170,7 +169,7 @@ export async function recreateClaims(run: RecoveryRun, api: KubernetesApi, isEmp
         signal,
       );
       for (const one of created) await createClaim(api, one, signal);
-      const marker = { metadata: { annotations: { [RECREATED]: "true" } } };
+      const marker = { metadata: { annotations: { [CLAIMS_RECREATED_ANNOTATION]: "true" } } };
       await patchObject(api, Namespaces, { name: STORAGE_NAMESPACE, signal }, marker);
       return { detail: claims.map(nameSaved).join(", ") };
     });

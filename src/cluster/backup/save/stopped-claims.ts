@@ -9,7 +9,7 @@ import {
   UNFINISHED,
 } from "../../../clients/kubernetes/model/pod.ts";
 import { list, remove } from "../../../clients/kubernetes/model/read.ts";
-import { formatClaim, TEMPORARY_LABEL } from "../../../manifests/platform/storage/layout.ts";
+import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { runStep } from "../../../support/journal/step.ts";
 import type { SavedClaim } from "../files/contents.ts";
@@ -28,6 +28,7 @@ import { type Effect, type SavedVolume, selectAffected } from "../../infrastruct
 import { uncordonNode } from "../../node/drain/cordon.ts";
 import { drainNode } from "../../node/drain/drain-node.ts";
 import type { DrainingRun } from "../../node/drain/draining-run.ts";
+import { TEMPORARY_LABEL } from "../../../formats/kubernetes-keys.ts";
 
 const CLEANUP_TIMEOUT_MS = 30_000;
 

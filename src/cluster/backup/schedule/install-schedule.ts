@@ -43,6 +43,7 @@ import {
   SCHEDULE_SECRET,
   saveProtection,
 } from "../take/protection.ts";
+import { INPUTS_ANNOTATION, MACHINE_IDS_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 import { planMemoryRequest } from "./schedule-memory.ts";
 
 interface ScheduleInputs {
@@ -55,8 +56,6 @@ interface ScheduleInputs {
 
 const SECRET = { apiVersion: "v1", kind: "Secret", metadata: SCHEDULE_SECRET };
 const MAX_SECRET_BYTES = 1024 ** 2;
-/** Annotations of the Secret. Its content differs each time it is generated, so it is compared by its inputs. */
-const [INPUTS, MACHINES] = ["castle.dev/inputs", "castle.dev/machine-ids"];
 
 /** Installs or updates the CronJob, and allows it to run on the cluster's current nodes. */
 export async function installSchedule(
@@ -77,11 +76,12 @@ export async function installSchedule(
   const memoryMib = await planMemoryRequest(run, api);
   // A restored etcd contains old Jobs, including the unfinished one that took the backup.
   const hasNewNodes =
-    installed !== undefined && !settings.machineIds.some((id) => installed[MACHINES]?.includes(id));
+    installed !== undefined &&
+    !settings.machineIds.some((id) => installed[MACHINE_IDS_ANNOTATION]?.includes(id));
   if (hasNewNodes || (await isPaused(api, CronJobs, SCHEDULE_NAME, signal))) {
     await changeIfExists(api, { method: "DELETE", path: CRON_JOB_PATH, signal });
   }
-  const secret = await buildSecret(run, { ...inputs, settings, bundle }, installed?.[INPUTS]);
+  const secret = await buildSecret(run, { ...inputs, settings, bundle }, installed?.[INPUTS_ANNOTATION]);
   const schedule = buildSchedule(castle, await loadAgent("backup"), memoryMib);
   await applyObjects(api, [NAMESPACE_OBJECT, ...secret, ...schedule], options);
   if (outdated !== undefined) await save(SCHEDULE_FORMAT);
@@ -222,7 +222,10 @@ async function buildSecret(
       hint: "move large manifests from castle.yaml to the GitOps repository, then run castle up",
     });
   }
-  const annotations = { [INPUTS]: digest, [MACHINES]: settings.machineIds.join(",") };
+  const annotations = {
+    [INPUTS_ANNOTATION]: digest,
+    [MACHINE_IDS_ANNOTATION]: settings.machineIds.join(","),
+  };
   const data = Object.fromEntries(contents.map(([name, content]) => [name, content.toString("base64")]));
   const secret = { ...SECRET, metadata: { ...SECRET.metadata, labels: OWN_LABELS, annotations }, data };
   return [secret];

@@ -4,15 +4,10 @@ import { allow } from "../../../manifests/platform/objects.ts";
 import { type Agent, UNPRIVILEGED } from "../../volumes/agent-bundle.ts";
 import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
 import { buildAccount } from "../../volumes/storage-class.ts";
+import { SECTION_ANNOTATION, MEMORY_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 import { MEMORY_STEP_MIB } from "./memory.ts";
 import { FILES, SETTINGS_FOLDER } from "./settings.ts";
-import {
-  formatSection,
-  MEMORY_ANNOTATION,
-  METRICS_PORT,
-  SCHEDULE_NAME,
-  SECTION_ANNOTATION,
-} from "./status.ts";
+import { formatSection, METRICS_PORT, SCHEDULE_NAME } from "./status.ts";
 
 /** A Job that hangs blocks the following ones until then. */
 const DEADLINE_SECONDS = 24 * 60 * 60;

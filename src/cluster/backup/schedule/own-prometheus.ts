@@ -15,10 +15,10 @@ import { list, listIfServed, remove } from "../../../clients/kubernetes/model/re
 import { buildBackupRules } from "../../../manifests/platform/monitoring/rules.ts";
 import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
+import { BACKUP_METRICS_LABEL } from "../../../formats/kubernetes-keys.ts";
 
 const API_VERSION = "monitoring.coreos.com/v1";
 const NAME = "castle-backup";
-const OWNER = "castle.dev/backup-metrics";
 
 /** Without an object selector, Prometheus selects nothing; without a namespace selector, only its own namespace. */
 const selector = selectorShape.nullish();
@@ -92,7 +92,7 @@ export async function removeMonitors(
   for (const kind of Object.values(KINDS)) {
     const wanted = kept.find((object) => object.kind === kind.kind)?.metadata.namespace;
     for (const { metadata } of (await listIfServed<z.infer<typeof objectShape>>(api, kind, {
-      labelSelector: OWNER,
+      labelSelector: BACKUP_METRICS_LABEL,
       signal,
     })) ?? [])
       if (metadata.namespace !== wanted) await remove(api, kind, { ...metadata, signal });
@@ -110,7 +110,7 @@ function place(
   const required = objects.matchExpressions
     .filter(({ operator }) => operator === "In" || operator === "Exists")
     .map(({ key, values: [value = "true"] }) => [key, value] as const);
-  const labels = { ...Object.fromEntries(required), ...objects.matchLabels, [OWNER]: "true" };
+  const labels = { ...Object.fromEntries(required), ...objects.matchLabels, [BACKUP_METRICS_LABEL]: "true" };
   const isSelected = (name: string) =>
     scope ? namespaces.some((one) => one.name === name && matchesSelector(one.labels, scope)) : name === own;
   const isConfined = kind === "podMonitor" && spec.ignoreNamespaceSelectors;

@@ -12,6 +12,7 @@ import { sha256 } from "../../../support/sha256.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
 import { SCHEDULE_SECRET } from "../take/protection.ts";
+import { PROVEN_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 import { type LocationResult, locationResultShape, TEST_LOCATION } from "./location-test.ts";
 import { FILES, type ScheduleSettings, settingsShape } from "./settings.ts";
 import { runSchedulePod } from "./test-pod.ts";
@@ -19,8 +20,6 @@ import { runSchedulePod } from "./test-pod.ts";
 type ProofRun = Pick<CastleRun, "castle" | "report" | "signal" | "timeout">;
 
 const STEP = { id: "backup-location", title: "A pod writes to the backup location" };
-/** On the schedule's Secret: the digest of the settings with which a pod has written to the location. */
-const PROVEN = "castle.dev/proven";
 
 /**
  * Lets a pod like the schedule's own write to the location, unless one has done so with the same location and key,
@@ -38,12 +37,12 @@ export async function proveSchedule(run: ProofRun, api: KubernetesApi): Promise<
   const digest = sha256(
     JSON.stringify([place, s3, sftp, data[FILES.authority] ?? "", hypervisor, cidr, dns]),
   );
-  if (metadata.annotations[PROVEN] === digest) return;
+  if (metadata.annotations[PROVEN_ANNOTATION] === digest) return;
   const onPending = (pod: Pod) => report({ type: "progress", id: STEP.id, message: describePod(pod) });
   await runStep(report, STEP, async () => {
     const pod = await withApiRetry(run, () => runSchedulePod({ ...run, onPending }, api, TEST_LOCATION));
     assertPassed(settings, pod);
-    const proof = { metadata: { annotations: { [PROVEN]: digest } } };
+    const proof = { metadata: { annotations: { [PROVEN_ANNOTATION]: digest } } };
     await withApiRetry(run, () => patchObject(api, Secrets, { ...SCHEDULE_SECRET, signal }, proof));
     return { detail: `from ${pod?.spec.nodeName}` };
   });

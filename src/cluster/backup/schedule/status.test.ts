@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
-import { findScheduleChange, formatMetrics, readScheduleStatus, SECTION_ANNOTATION } from "./status.ts";
+import { findScheduleChange, formatMetrics, readScheduleStatus } from "./status.ts";
 import { resolveBackup } from "../../../spec/resolve-platform.ts";
+import { SECTION_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 
 const backup = { to: "s3://backups", schedule: "@daily", volumes: { include: ["*/*"] }, maxAgeHours: 26 };
 const at = (seconds: number) => new Date(seconds * 1000).toISOString();

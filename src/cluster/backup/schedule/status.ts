@@ -7,14 +7,11 @@ import { CronJobs, Jobs } from "../../../clients/kubernetes/model/workload.ts";
 import { type AlertSections, listJobReceivers } from "../../../spec/alerts.ts";
 import { parseJson } from "../../../support/json.ts";
 import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
+import { MEMORY_ANNOTATION, SECTION_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 import { MEMORY_STEP_MIB } from "./memory.ts";
 
 /** The name of the CronJob, its Secret and its account. */
 export const SCHEDULE_NAME = "backup";
-/** On the CronJob: the spec's `backup` section as JSON. */
-export const SECTION_ANNOTATION = "castle.dev/backup";
-/** On the CronJob: the MiB that its pod requests. */
-export const MEMORY_ANNOTATION = "castle.dev/memory-mib";
 export const METRICS_PORT = 9808;
 
 const MAX_REASON_LENGTH = 600;

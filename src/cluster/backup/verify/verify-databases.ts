@@ -3,6 +3,7 @@ import { appendFile, link, lstat } from "node:fs/promises";
 import { join } from "node:path";
 import { quoteFileName } from "../../../support/quote.ts";
 import { openScratch } from "../../../support/scratch-folder.ts";
+import { BACKUP_STOP_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 import { checkSqlite, DAMAGE, type DatabaseCheck } from "./check-sqlite.ts";
 
 /** A regular file. Its path is bytes, because a name need not be valid UTF-8. */
@@ -45,8 +46,7 @@ export interface DatabasesVerification {
 
 export type CheckedDatabase = DatabaseCheck & Pick<DatabaseFinding, "claim" | "file">;
 
-export const DAMAGED_DATABASE_HINT =
-  'stop the application, and run sqlite3 FILE "PRAGMA integrity_check" on its own file. If that is damaged too, repair or restore it, or delete it if nothing uses it. If it is intact, annotate the pod with castle.dev/backup-stop: "true". Then run castle backup verify --new; see "Repair a damaged database" in docs/tasks/verify-backup.md';
+export const DAMAGED_DATABASE_HINT = `stop the application, and run sqlite3 FILE "PRAGMA integrity_check" on its own file. If that is damaged too, repair or restore it, or delete it if nothing uses it. If it is intact, annotate the pod with ${BACKUP_STOP_ANNOTATION}: "true". Then run castle backup verify --new; see "Repair a damaged database" in docs/tasks/verify-backup.md`;
 
 const HEADER = Buffer.from("SQLite format 3\0");
 /** The last bit gives the byte order of the checksums. */

@@ -1,5 +1,6 @@
 import { listClaimNames, type Pod } from "../../../clients/kubernetes/model/pod.ts";
-import { ANNOTATION, type Hook } from "./run-hooks.ts";
+import { HOOK_ANNOTATION_PREFIX } from "../../../formats/kubernetes-keys.ts";
+import type { Hook } from "./run-hooks.ts";
 
 const DEFAULT_TIMEOUT_SECONDS = 600;
 
@@ -10,7 +11,7 @@ export function findHook({
   status,
 }: Pod): Hook | undefined {
   if (status.phase !== "Running") return undefined;
-  const read = (name: string, fallback = "") => annotations[`${ANNOTATION}${name}`] ?? fallback;
+  const read = (name: string, fallback = "") => annotations[`${HOOK_ANNOTATION_PREFIX}${name}`] ?? fallback;
   const [before, after, container] = [
     read("before"),
     read("after"),

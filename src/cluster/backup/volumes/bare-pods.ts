@@ -1,9 +1,9 @@
 import { findOwner, hasFinished, type Pod, Pods } from "../../../clients/kubernetes/model/pod.ts";
 import { type Api, get } from "../../../clients/kubernetes/model/read.ts";
 import { createObject } from "../../../clients/kubernetes/model/write.ts";
-import { TEMPORARY_LABEL } from "../../../manifests/platform/storage/layout.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
 import { savedPodShape } from "../files/contents.ts";
+import { TEMPORARY_LABEL } from "../../../formats/kubernetes-keys.ts";
 import type { Recovery, RecoveryHold } from "./holds.ts";
 import type { VolumeAccess } from "./stop-workloads.ts";
 

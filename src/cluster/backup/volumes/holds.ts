@@ -22,10 +22,16 @@ import {
   formatClaim,
   parseClaim,
   STORAGE_NAMESPACE,
-  TEMPORARY_LABEL,
 } from "../../../manifests/platform/storage/layout.ts";
-import { DELETABLE } from "../../volumes/persistent-volumes.ts";
 import { NAMESPACE_OBJECT } from "../../volumes/storage-class.ts";
+import {
+  HOLD_CLAIM_ANNOTATION,
+  HOLD_COMMAND_ANNOTATION,
+  HOLD_LABEL,
+  HOLD_RECOVERY_ANNOTATION,
+  DELETABLE_ANNOTATION,
+  TEMPORARY_LABEL,
+} from "../../../formats/kubernetes-keys.ts";
 
 /**
  * An admission policy that refuses new pods for a claim. Unlike scaling to zero, it holds against Flux, operators and
@@ -84,25 +90,21 @@ export interface RecoveryHold extends Hold {
 export const BACKUP_COMMAND = "castle backup";
 
 const PodTemplates = defineKind("v1", "PodTemplate", {});
-const LABEL = "castle.dev/hold";
-const CLAIM = "castle.dev/claim";
-const COMMAND = "castle.dev/command";
-const RECOVERY = "castle.dev/recovery";
 /** Each API server loads changed policies once a second, and only one of them is probed. */
 const PROPAGATION_MS = 1_200;
 const EFFECT_TIMEOUT_MS = 30_000;
 
 export async function listHolds(api: KubernetesApi, signal: AbortSignal): Promise<readonly Hold[]> {
-  const policies = (await listIfServed(api, Policies, { labelSelector: LABEL, signal })) ?? [];
+  const policies = (await listIfServed(api, Policies, { labelSelector: HOLD_LABEL, signal })) ?? [];
   const holds: Hold[] = [];
   for (const { name, annotations } of policies.map(({ metadata }) => metadata)) {
-    const claim = parseClaim(annotations[CLAIM] ?? "");
+    const claim = parseClaim(annotations[HOLD_CLAIM_ANNOTATION] ?? "");
     if (claim === undefined) continue;
     const recovery = name.startsWith("castle-recovery-")
-      ? (recoveryShape.safeParse(parseJson(annotations[RECOVERY] ?? "")).data ??
+      ? (recoveryShape.safeParse(parseJson(annotations[HOLD_RECOVERY_ANNOTATION] ?? "")).data ??
         (await reconstructRecovery(api, claim, signal)))
       : undefined;
-    holds.push({ claim, command: annotations[COMMAND] ?? "", ...(recovery && { recovery }) });
+    holds.push({ claim, command: annotations[HOLD_COMMAND_ANNOTATION] ?? "", ...(recovery && { recovery }) });
   }
   return holds;
 }
@@ -119,7 +121,7 @@ export async function updateRecovery(
   hold: RecoveryHold,
   signal: AbortSignal,
 ): Promise<void> {
-  const annotations = { [RECOVERY]: JSON.stringify(hold.recovery) };
+  const annotations = { [HOLD_RECOVERY_ANNOTATION]: JSON.stringify(hold.recovery) };
   await patchObject(api, Policies, { name: holdName(hold), signal }, { metadata: { annotations } });
 }
 
@@ -202,8 +204,8 @@ async function resumeReleases(
 
 /** Whether a hold is in effect, besides those of a backup. */
 async function isRestoring(api: KubernetesApi, signal: AbortSignal): Promise<boolean> {
-  const bindings = await list(api, Bindings, { labelSelector: LABEL, signal });
-  return bindings.some(({ metadata }) => metadata.annotations[COMMAND] !== BACKUP_COMMAND);
+  const bindings = await list(api, Bindings, { labelSelector: HOLD_LABEL, signal });
+  return bindings.some(({ metadata }) => metadata.annotations[HOLD_COMMAND_ANNOTATION] !== BACKUP_COMMAND);
 }
 
 function holdName({ claim, recovery }: Hold): string {
@@ -219,11 +221,15 @@ function buildHold(hold: Hold) {
   const name = holdName(hold);
   const metadata = {
     name,
-    labels: { [LABEL]: "true" },
-    annotations: { [CLAIM]: formatClaim(claim), [COMMAND]: command, [RECOVERY]: JSON.stringify(recovery) },
+    labels: { [HOLD_LABEL]: "true" },
+    annotations: {
+      [HOLD_CLAIM_ANNOTATION]: formatClaim(claim),
+      [HOLD_COMMAND_ANNOTATION]: command,
+      [HOLD_RECOVERY_ANNOTATION]: JSON.stringify(recovery),
+    },
   };
   // An uninstall or a prune would delete the claim while it is being restored.
-  const keepsClaim = `request.namespace != ${JSON.stringify(claim.namespace)} || oldObject.metadata.name != ${JSON.stringify(claim.name)} || oldObject.metadata.?annotations[?"${DELETABLE}"].hasValue()`;
+  const keepsClaim = `request.namespace != ${JSON.stringify(claim.namespace)} || oldObject.metadata.name != ${JSON.stringify(claim.name)} || oldObject.metadata.?annotations[?"${DELETABLE_ANNOTATION}"].hasValue()`;
   const isTemporary = `object.metadata.?labels[?"${TEMPORARY_LABEL}"].hasValue()`;
   const usesClaim = `request.namespace == ${JSON.stringify(claim.namespace)} && has(object.spec) && has(object.spec.volumes) && object.spec.volumes.exists(v, has(v.persistentVolumeClaim) && v.persistentVolumeClaim.claimName == ${JSON.stringify(claim.name)})`;
   const namespaces = {

@@ -5,8 +5,8 @@ import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { openExec } from "../../../clients/kubernetes/pod-exec.ts";
 import type { Report } from "../../../support/journal/step.ts";
 import { quoteLog } from "../../../support/quote.ts";
+import { HOOK_ANNOTATION_PREFIX } from "../../../formats/kubernetes-keys.ts";
 
-export const ANNOTATION = "castle.dev/backup-";
 const GRACE_MS = 5_000;
 const KEEPALIVE_INTERVAL_MS = 30_000;
 /** Matches `a | b`, but not `a || b`. */
@@ -134,7 +134,7 @@ function warnOfPipe(report: Report | undefined, { namespace, pod, container }: H
   // The log of a scheduled backup has no hints, so the message has the advice.
   report?.({
     type: "warning",
-    message: `${ANNOTATION}${name} of pod ${namespace}/${pod} has a pipe, in which castle notices only a failure of the last program, because container ${container} has neither bash nor a sh with pipefail. Write to a file instead, as in: dump >FILE; gzip -f FILE`,
+    message: `${HOOK_ANNOTATION_PREFIX}${name} of pod ${namespace}/${pod} has a pipe, in which castle notices only a failure of the last program, because container ${container} has neither bash nor a sh with pipefail. Write to a file instead, as in: dump >FILE; gzip -f FILE`,
   });
 }
 
@@ -145,7 +145,7 @@ function explain(error: unknown): string {
 
 function hookError({ namespace, pod }: Hook, name: string, failure: string): CastleError {
   return new CastleError("backup/hook", {
-    message: `${ANNOTATION}${name} of pod ${namespace}/${pod} ${failure}`,
+    message: `${HOOK_ANNOTATION_PREFIX}${name} of pod ${namespace}/${pod} ${failure}`,
     hint: "fix the pod's annotations, then run castle backup",
   });
 }

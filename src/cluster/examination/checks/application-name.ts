@@ -1,10 +1,10 @@
 import { objectShape } from "../../../clients/kubernetes/model/meta.ts";
-import { APP_ANNOTATION } from "../../../manifests/platform/app-names.ts";
 import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
 import type { Examination } from "../examination.ts";
 import { findFluxOwner } from "../../../manifests/read/objects/flux-objects.ts";
 import { type Manifest, objectName } from "../../../manifests/read/objects/manifest.ts";
 import type { FindingBody } from "../rule.ts";
+import { APP_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 
 export function isPlatform({ labels, namespace }: Manifest): boolean {
   return labels["app.kubernetes.io/part-of"] === "castle" || namespace === STORAGE_NAMESPACE;

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
 import { buildRetry } from "../../../../test/fixtures/app-cluster.ts";
 import { object, platformExamination } from "../../../../test/fixtures/examination/platform.ts";
-import { APP_ANNOTATION } from "../../../manifests/platform/app-names.ts";
 import { clusterState } from "../examine/cluster.ts";
 import { judgeHealth, splitByApplication } from "../health.ts";
+import { APP_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 
 const ownedBy = (tool: string, name: string) => ({
   [`${tool}.toolkit.fluxcd.io/name`]: name,

@@ -6,10 +6,7 @@ import { isReady } from "../../../clients/kubernetes/model/meta.ts";
 import { find, list } from "../../../clients/kubernetes/model/read.ts";
 import { deadWebhookError } from "../../../clients/kubernetes/webhook-error.ts";
 import { getAt } from "../../../spec/config-tree.ts";
-import { MAINTENANCE_ANNOTATION } from "../../infrastructure/maintenance.ts";
-
-/** Marks the nodes that castle has cordoned for any restart, so that it uncordons no others. */
-const MARK = "castle.dev/upgrade";
+import { MAINTENANCE_ANNOTATION, CORDON_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 
 /** Marks a node unschedulable until `uncordonNode`. */
 export async function cordonNode(
@@ -20,7 +17,12 @@ export async function cordonNode(
   const node = await find(api, Nodes, { name, signal });
   if (node === undefined) return { isReady: false };
   if (!node.spec.unschedulable)
-    await patchNode(api, name, { annotations: { [MARK]: "true" }, spec: { unschedulable: true } }, signal);
+    await patchNode(
+      api,
+      name,
+      { annotations: { [CORDON_ANNOTATION]: "true" }, spec: { unschedulable: true } },
+      signal,
+    );
   return { isReady: isReady(node) };
 }
 
@@ -28,7 +30,7 @@ export async function cordonNode(
 export async function listCordoned(api: KubernetesApi, signal: AbortSignal): Promise<readonly string[]> {
   const nodes = await list(api, Nodes, { signal });
   return nodes.flatMap(({ metadata: { name, annotations } }) =>
-    MARK in annotations && !(MAINTENANCE_ANNOTATION in annotations) ? name : [],
+    CORDON_ANNOTATION in annotations && !(MAINTENANCE_ANNOTATION in annotations) ? name : [],
   );
 }
 
@@ -47,7 +49,12 @@ export async function unmarkMaintenance(
 /** Uncordons a node, but only if castle cordoned it. */
 export async function uncordonNode(api: KubernetesApi, name: string, signal: AbortSignal): Promise<void> {
   if ((await listCordoned(api, signal)).includes(name))
-    await patchNode(api, name, { annotations: { [MARK]: null }, spec: { unschedulable: null } }, signal);
+    await patchNode(
+      api,
+      name,
+      { annotations: { [CORDON_ANNOTATION]: null }, spec: { unschedulable: null } },
+      signal,
+    );
 }
 
 /** Ends the maintenance of these Nodes, and uncordons those that castle cordoned. */

@@ -4,7 +4,7 @@ import { hasLabels } from "../../../clients/kubernetes/model/meta.ts";
 import { listClaimNames, type Pod, Pods, UNFINISHED } from "../../../clients/kubernetes/model/pod.ts";
 import { type Api, list } from "../../../clients/kubernetes/model/read.ts";
 import { matchesAffinity, PersistentVolumes } from "../../../clients/kubernetes/model/storage.ts";
-import { MAINTENANCE_ANNOTATION } from "../../infrastructure/maintenance.ts";
+import { MAINTENANCE_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 
 type Volume = ObjectOf<typeof PersistentVolumes>;
 

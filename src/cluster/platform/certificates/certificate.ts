@@ -9,13 +9,13 @@ import { parseJson } from "../../../support/json.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import {
   CERTIFICATE_LABELS,
-  DIRECTORY_ANNOTATION,
   type Issuer,
   ISSUER_ANNOTATION,
   issuerAnnotations,
 } from "../../../manifests/platform/issuers.ts";
 import { SITE_CERTIFICATE, siteNamespace } from "../../../manifests/platform/site-names.ts";
 import { tryCall } from "../../../support/try-call.ts";
+import { DIRECTORY_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 
 const savedShape = z.object({
   host: z.string(),

@@ -2,6 +2,7 @@ import { ClusterIssuers, Orders } from "../../../clients/kubernetes/model/cert-m
 import { mergePatch, objectPath } from "../../../clients/kubernetes/model/kind.ts";
 import { isReady } from "../../../clients/kubernetes/model/meta.ts";
 import { type Api, find, listIfServed } from "../../../clients/kubernetes/model/read.ts";
+import { ISSUER_READY_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 
 /**
  * If cert-manager processes an order just before its issuer is ready, it waits five seconds before it retries. Any
@@ -16,7 +17,7 @@ export async function wakeIdleOrders(api: Api, woken: Set<string>, signal: Abort
     if (!isReady(await find(api, ClusterIssuers, { name, signal }))) continue;
     woken.add(metadata.uid);
     const path = `${objectPath(Orders, metadata)}?fieldManager=castle`;
-    const body = { metadata: { annotations: { "castle.dev/issuer": "ready" } } };
+    const body = { metadata: { annotations: { [ISSUER_READY_ANNOTATION]: "ready" } } };
     await api.call(mergePatch(path, body, signal));
   }
 }

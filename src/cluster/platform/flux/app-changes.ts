@@ -3,10 +3,11 @@ import { type FluxObject, isDeployedBy } from "../../../clients/flux/model.ts";
 import { hasLastRunSucceeded } from "../../../clients/flux/readiness.ts";
 import { findCondition, isTerminating } from "../../../clients/kubernetes/model/meta.ts";
 import { objectName } from "../../../clients/kubernetes/object.ts";
-import { APP_ANNOTATION, APPS, appsFolder } from "../../../manifests/platform/app-names.ts";
+import { APPS, appsFolder } from "../../../manifests/platform/app-names.ts";
 import { FLUX_NAMESPACE } from "../../../manifests/platform/flux-controller.ts";
 import { generatedFolder, overridesFolder } from "../../../manifests/platform/flux-sync.ts";
 import type { GitopsSettings } from "../../../spec/castle.ts";
+import { APP_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 
 /** What a push changes for one GitRepository. */
 export interface Push {

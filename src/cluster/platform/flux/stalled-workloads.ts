@@ -10,7 +10,7 @@ import type { KubernetesObject } from "../../../clients/kubernetes/object.ts";
 import { listUnreadyPods, retryFailedPulls } from "../../../clients/kubernetes/unready-pods.ts";
 import { findFinalRefusals, SCHEDULER_RETRY_MS } from "../../../clients/kubernetes/unschedulable.ts";
 import { COMPONENT_LABEL, OPTIONAL_WORKLOAD } from "../../../manifests/platform/labels.ts";
-import { PROVIDER_LABEL } from "../../../manifests/platform/traefik-service.ts";
+import { PROVIDER_LABEL } from "../../../formats/kubernetes-keys.ts";
 
 /** Milliseconds for which a problem must last, and between checks. */
 const STALL_TIMEOUT_MS = 8_000;

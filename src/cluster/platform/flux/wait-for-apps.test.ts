@@ -2,7 +2,8 @@ import { expect, it, onTestFinished } from "vitest";
 import { z } from "zod";
 import { StubApi } from "../../../../test/fixtures/stub-api.ts";
 import { listFluxObjects } from "../../../clients/flux/app-progress.ts";
-import { APP_ANNOTATION, APPS } from "../../../manifests/platform/app-names.ts";
+import { APPS } from "../../../manifests/platform/app-names.ts";
+import { APP_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 import { AppChanges } from "./app-changes.ts";
 import { waitForApps } from "./wait-for-apps.ts";
 

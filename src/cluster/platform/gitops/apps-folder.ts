@@ -5,7 +5,6 @@ import type { StepEvent } from "../../../support/journal/step.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { listIfServed } from "../../../clients/kubernetes/model/read.ts";
 import {
-  APP_ANNOTATION,
   APPS,
   appsFolder,
   appsFolderEntry,
@@ -16,6 +15,7 @@ import { APPS_MARKER, FOLDERS_FILE } from "../../../manifests/platform/apps-char
 import { FLUX_NAMESPACE } from "../../../manifests/platform/flux-controller.ts";
 import { generatedFolder, overridesFolder } from "../../../manifests/platform/flux-sync.ts";
 import type { GitopsSettings } from "../../../spec/castle.ts";
+import { APP_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 
 /** The paths of all files in the repository. */
 type Paths = readonly string[];

@@ -2,7 +2,7 @@ import { parseAllDocuments } from "yaml";
 import type { Keys } from "../../../clients/etcd/history.ts";
 import { CastleError, type HintedMessage } from "../../../support/errors/castle-error.ts";
 import type { Castle, Network } from "../../../spec/castle.ts";
-import { CILIUM_MARK } from "../../../clients/talos/patches.ts";
+import { CNI_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 
 /** Why `up` must stop, if it must. @param configs the active machine configurations of control planes */
 export function findCniChange(
@@ -18,7 +18,7 @@ export function findCniChange(
 }
 
 function readCni(config: string): Network["cni"] | undefined {
-  if (config.includes(`${CILIUM_MARK}:`)) return "cilium";
+  if (config.includes(`${CNI_ANNOTATION}:`)) return "cilium";
   const documents = parseAllDocuments(config);
   const kinds = new Set(documents.map((document) => document.get("kind")));
   if (kinds.has("KubeFlannelCNIConfig")) return "flannel";
@@ -42,7 +42,7 @@ export function assertBackupCni({ network }: Castle, backup: string, keys: Keys)
 
 function findSavedCni(keys: Keys): Network["cni"] | undefined {
   const below = (kind: string) => [...keys].filter(([key]) => key.startsWith(`/registry/${kind}/`));
-  if (below("minions").some(([, { value }]) => value.includes(CILIUM_MARK))) return "cilium";
+  if (below("minions").some(([, { value }]) => value.includes(CNI_ANNOTATION))) return "cilium";
   if (!keys.has("/registry/daemonsets/kube-system/kube-flannel"))
     return below("daemonsets").length > 0 ? "none" : undefined;
   // A migration by hand may have left the DaemonSet without pods.

@@ -27,14 +27,13 @@ import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
 import { withApiRetry } from "../../../cluster/infrastructure/cluster-access.ts";
 import { waitUntilRotated } from "./nodes.ts";
 import { type Pod, Pods } from "../../../clients/kubernetes/model/pod.ts";
+import { KUBERNETES_CA_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 
 /*
  * Talos gives pods only the issuing CA, and client-go before 1.36 reads it only when it starts. Such a pod keeps
  * serving what it knows, but cannot connect to the API again.
  */
 
-/** On a pod template. It names the CA, so that a resumed rotation restarts nothing twice. */
-const ROTATED = "castle.dev/kubernetes-ca";
 /** Flux reverts the changes of managers whose names start with castle or kubectl, which would restart the pods again. */
 const FIELD_MANAGER = "ca-rotation";
 
@@ -160,7 +159,11 @@ async function restartWorkloads(
 ): Promise<void> {
   const { signal, report } = run;
   const body = {
-    spec: { template: { metadata: { annotations: { [ROTATED]: sha256(certificate).slice(0, 12) } } } },
+    spec: {
+      template: {
+        metadata: { annotations: { [KUBERNETES_CA_ANNOTATION]: sha256(certificate).slice(0, 12) } },
+      },
+    },
   };
   for (const client of clients) {
     const path = `${objectPath(client.resource, client)}?fieldManager=${FIELD_MANAGER}`;

@@ -12,11 +12,8 @@ import { FLUX_NAMESPACE } from "../../../manifests/platform/flux-controller.ts";
 import { poll } from "../../../support/poll.ts";
 import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
 import { withApiRetry } from "../../../cluster/infrastructure/cluster-access.ts";
-import {
-  fingerprint,
-  listRetired,
-  RETIRED_ANNOTATION,
-} from "../../../cluster/platform/retired-credentials.ts";
+import { fingerprint, listRetired } from "../../../cluster/platform/retired-credentials.ts";
+import { RETIRED_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 
 export interface FluxRun extends Pick<CastleRun, "signal" | "timeout" | "now"> {
   readonly api: KubernetesApi;

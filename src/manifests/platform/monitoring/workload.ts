@@ -4,6 +4,7 @@ import { annotateMetrics, renderBinding, renderDeployment, renderService } from 
 import { restrictedContainer, restrictedPod } from "../pod.ts";
 import { COMPONENT, metadataOf, namespace } from "./names.ts";
 import { sha256 } from "../../../support/sha256.ts";
+import { CONFIG_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 
 interface Workload {
   readonly name: string;
@@ -37,7 +38,7 @@ export function workload(options: Workload): Manifest[] {
       matchLabels,
       strategy: { type: "Recreate" },
       annotations: {
-        ...(restartsOn === undefined ? {} : { "castle.dev/config": sha256(restartsOn).slice(0, 16) }),
+        ...(restartsOn === undefined ? {} : { [CONFIG_ANNOTATION]: sha256(restartsOn).slice(0, 16) }),
         ...annotateMetrics(port, isScraped),
       },
       pod: podSpec(options),

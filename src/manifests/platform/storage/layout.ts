@@ -8,9 +8,6 @@ export const STORAGE_CLASS = "castle";
 export const MOVER = "mover";
 export const MOVER_SELECTOR = `app.kubernetes.io/name=${MOVER}`;
 
-/** The label of the pods that exist only during a backup or a restore. */
-export const TEMPORARY_LABEL = "castle.dev/temporary";
-
 /** A PersistentVolumeClaim. Its data is found by these two names alone. */
 export interface Claim {
   readonly namespace: string;

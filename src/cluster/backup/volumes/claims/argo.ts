@@ -10,6 +10,7 @@ import type { Claim } from "../../../../manifests/platform/storage/layout.ts";
 import { isSameClaim } from "../../../volumes/names.ts";
 import type { VolumeAccess } from "../stop-workloads.ts";
 import { omitFields } from "../../../../spec/config-tree.ts";
+import { NO_PRUNE_ANNOTATION } from "../../../../formats/kubernetes-keys.ts";
 
 /* Argo CD prunes each object that has an application's mark and no owner, unless it is in Git. */
 
@@ -20,8 +21,6 @@ const INSTANCE = "app.kubernetes.io/instance";
 const OWN_INSTANCE = "argocd.argoproj.io/instance";
 const SYNC_OPTIONS = "argocd.argoproj.io/sync-options";
 const NO_PRUNE = "Prune=false";
-/** Set while the first of the sync options is castle's. */
-const PROTECTED = "castle.dev/no-prune";
 
 /**
  * The claim for a new cluster, where the first sync would prune it: its StatefulSet or operator does not exist yet, or it
@@ -33,13 +32,13 @@ export function protectFromPruning(saved: SavedClaim): SavedClaim {
     omitFields(metadata.labels, OWN_INSTANCE),
     omitFields(metadata.annotations, TRACKING_ID),
   ];
-  const hasOtherMark = [TRACKING_ID, OWN_INSTANCE, "meta.helm.sh/release-name", PROTECTED].some(
+  const hasOtherMark = [TRACKING_ID, OWN_INSTANCE, "meta.helm.sh/release-name", NO_PRUNE_ANNOTATION].some(
     (key) => key in metadata.annotations || key in metadata.labels,
   );
   // The label stays, because operators find their claims by it.
   if (INSTANCE in labels && !hasOtherMark && !annotations[SYNC_OPTIONS]?.includes("Prune=")) {
     annotations[SYNC_OPTIONS] = [NO_PRUNE, annotations[SYNC_OPTIONS] ?? []].flat().join(",");
-    annotations[PROTECTED] = "true";
+    annotations[NO_PRUNE_ANNOTATION] = "true";
   }
   return {
     ...saved,
@@ -54,13 +53,13 @@ export function protectFromPruning(saved: SavedClaim): SavedClaim {
 /** Ends the protection of the claims that have a pod, because their application has been synced. */
 export async function allowPruning({ api, signal }: Omit<VolumeAccess, "report">): Promise<void> {
   const claims = (await list(api, PersistentVolumeClaims, { signal })).filter(
-    ({ metadata }) => PROTECTED in metadata.annotations,
+    ({ metadata }) => NO_PRUNE_ANNOTATION in metadata.annotations,
   );
   const consumers = claims.length === 0 ? [] : await listConsumers(api, signal);
   for (const { metadata } of claims) {
     if (!consumers.some(({ claim }) => isSameClaim(claim, metadata))) continue;
     const options = metadata.annotations[SYNC_OPTIONS]?.replace(new RegExp(`^${NO_PRUNE},?`), "");
-    const annotations = { [PROTECTED]: null, [SYNC_OPTIONS]: options || null };
+    const annotations = { [NO_PRUNE_ANNOTATION]: null, [SYNC_OPTIONS]: options || null };
     await patchObject(api, PersistentVolumeClaims, { ...metadata, signal }, { metadata: { annotations } });
   }
 }

@@ -13,6 +13,7 @@ import { isOnDataDisk } from "../../../volumes/foreign.ts";
 import { volumePath } from "../../../../manifests/platform/storage/layout.ts";
 import type { SurveyedClaim } from "../selection.ts";
 import { type SnapshotRun, takeSnapshot } from "../take-snapshot.ts";
+import { BACKUP_STOP_ANNOTATION } from "../../../../formats/kubernetes-keys.ts";
 import { podFolder } from "./mounts.ts";
 import { HOST, type TemporaryPods } from "./temporary-pods.ts";
 import { BASE_BACKUP } from "./volume-content.ts";
@@ -94,7 +95,7 @@ export async function takeBaseBackup(
     throw failedError("it has no ready primary");
   if (claims.some(isTablespace))
     throw failedError(
-      'it has tablespaces; annotate its pods with castle.dev/backup-stop: "true" to copy its files',
+      `it has tablespaces; annotate its pods with ${BACKUP_STOP_ANNOTATION}: "true" to copy its files`,
     );
   const { namespace, name } = primary.metadata;
   const [claim, mover] = [{ namespace, name }, await pods.provideMover(node)];

@@ -6,15 +6,8 @@ import {
 } from "../../../../clients/kubernetes/model/storage.ts";
 import { patchObject } from "../../../../clients/kubernetes/model/write.ts";
 import { sha256 } from "../../../../support/sha256.ts";
+import { CHECKED_ANNOTATION, FORMER_RESTORED_ANNOTATION } from "../../../../formats/kubernetes-keys.ts";
 import type { Mounted } from "./mounts.ts";
-
-/**
- * On a claim that castle has found with data, or has restored: "DISK" or "DISK SNAPSHOT". A claim outlives its data, for
- * example when its node is replaced, so the snapshot counts only for that disk.
- */
-const CHECKED = "castle.dev/checked";
-/** The annotation of 0.5.0 for a restored claim. */
-const RESTORED = "castle.dev/restored";
 
 /**
  * Returns an ID of the storage behind a volume. It changes if the claim may have started empty, as on a replaced node,
@@ -40,16 +33,18 @@ export async function markChecked(
   snapshot: string | undefined,
   signal: AbortSignal,
 ): Promise<void> {
-  const annotations = { [CHECKED]: `${await identifyData(api, mounted, signal)} ${snapshot ?? ""}`.trim() };
+  const annotations = {
+    [CHECKED_ANNOTATION]: `${await identifyData(api, mounted, signal)} ${snapshot ?? ""}`.trim(),
+  };
   await patchObject(api, PersistentVolumeClaims, { ...mounted.claim, signal }, { metadata: { annotations } });
 }
 
 export function isChecked({ metadata: { annotations } }: PersistentVolumeClaim): boolean {
-  return CHECKED in annotations || RESTORED in annotations;
+  return CHECKED_ANNOTATION in annotations || FORMER_RESTORED_ANNOTATION in annotations;
 }
 
 function readMark({ metadata }: PersistentVolumeClaim) {
-  const [disk, snapshot] = (metadata.annotations[CHECKED] ?? "").split(" ");
+  const [disk, snapshot] = (metadata.annotations[CHECKED_ANNOTATION] ?? "").split(" ");
   return { disk, snapshot };
 }
 

@@ -4,11 +4,10 @@ import { CastleError } from "../../../../support/errors/castle-error.ts";
 import type { Report } from "../../../../support/journal/step.ts";
 import { quoteMessage } from "../../../../support/quote.ts";
 import { formatClaim } from "../../../../manifests/platform/storage/layout.ts";
+import { DROPPED_SOURCE_ANNOTATION } from "../../../../formats/kubernetes-keys.ts";
 
 type Definition = SavedClaim["claim"];
 
-/** On a claim that castle has created without its `dataSource`: the kind and name of that source. */
-const DROPPED = "castle.dev/dropped-source";
 const FLUX_OWNER = "kustomize.toolkit.fluxcd.io/name";
 /** With "disabled", Flux leaves the object alone. Otherwise it fails on the immutable field, or deletes the claim if it has `force`. */
 const FLUX_RECONCILE = "kustomize.toolkit.fluxcd.io/reconcile";
@@ -34,7 +33,10 @@ export function dropSource(claim: Definition): Definition {
   const source = findSource(claim);
   if (source === undefined) return claim;
   return ignoreInFlux({
-    metadata: { ...metadata, annotations: { ...metadata.annotations, [DROPPED]: source.name } },
+    metadata: {
+      ...metadata,
+      annotations: { ...metadata.annotations, [DROPPED_SOURCE_ANNOTATION]: source.name },
+    },
     spec: { ...spec, dataSource: undefined, dataSourceRef: undefined },
   });
 }
@@ -64,7 +66,7 @@ export function describeSource({ claim, place }: SavedClaim, overwrites: boolean
 /** Warns if castle has dropped the claim's source, which its manifest may still have. */
 export function warnOfDroppedSource(report: Report, { metadata }: Definition): void {
   const { namespace, name, labels, annotations } = metadata;
-  const source = annotations[DROPPED];
+  const source = annotations[DROPPED_SOURCE_ANNOTATION];
   // CloudNativePG does not apply the spec of its claims again.
   if (source === undefined || "cnpg.io/cluster" in labels) return;
   const isIgnored = annotations[FLUX_RECONCILE] === "disabled";
@@ -74,7 +76,7 @@ export function warnOfDroppedSource(report: Report, { metadata }: Definition): v
   report({
     type: "warning",
     message: `${formatClaim(metadata)} was created without its source, the ${quoteMessage(source)}. ${risk}`,
-    hint: `remove dataSource and dataSourceRef from its manifest or values. Once that change is applied, run: castle kubectl -- -n ${namespace} annotate pvc ${name} ${DROPPED}-${isIgnored ? ` ${FLUX_RECONCILE}-` : ""}`,
+    hint: `remove dataSource and dataSourceRef from its manifest or values. Once that change is applied, run: castle kubectl -- -n ${namespace} annotate pvc ${name} ${DROPPED_SOURCE_ANNOTATION}-${isIgnored ? ` ${FLUX_RECONCILE}-` : ""}`,
   });
 }
 

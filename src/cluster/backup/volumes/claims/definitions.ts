@@ -18,8 +18,9 @@ import {
   volumeShape,
 } from "../../../volumes/foreign.ts";
 import { type Claim, formatClaim, STORAGE_CLASS } from "../../../../manifests/platform/storage/layout.ts";
-import { DELETABLE, deleteClaim } from "../../../volumes/persistent-volumes.ts";
+import { deleteClaim } from "../../../volumes/persistent-volumes.ts";
 import type { VolumeAccess } from "../stop-workloads.ts";
+import { DELETABLE_ANNOTATION } from "../../../../formats/kubernetes-keys.ts";
 import { dropSource, findSource, keepPopulator } from "./data-sources.ts";
 import { releaseFields } from "./field-ownership.ts";
 import { addArchives } from "./wal-archive.ts";
@@ -179,7 +180,7 @@ export async function dropClaim(
     api,
     Claims,
     { ...claim, signal },
-    { metadata: { annotations: { [DELETABLE]: "true" } } },
+    { metadata: { annotations: { [DELETABLE_ANNOTATION]: "true" } } },
   );
   if (name !== undefined)
     report({

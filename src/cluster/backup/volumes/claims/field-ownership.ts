@@ -9,6 +9,11 @@ import { assertAccepted, MANAGER_QUERY, VOLUME_MANAGER } from "../../../../clien
 import { getAt } from "../../../../spec/config-tree.ts";
 import { STORAGE_CLASS, STORAGE_NAMESPACE } from "../../../../manifests/platform/storage/layout.ts";
 import type { VolumeAccess } from "../stop-workloads.ts";
+import {
+  CHECKED_ANNOTATION,
+  DROPPED_SOURCE_ANNOTATION,
+  NEW_VOLUME_ANNOTATION,
+} from "../../../../formats/kubernetes-keys.ts";
 
 const ownedShape = z.object({
   metadata: z.object({
@@ -27,9 +32,9 @@ type Owned = z.infer<typeof ownedShape>;
 const OWN_FIELDS = {
   "f:metadata": {
     "f:annotations": {
-      "f:castle.dev/checked": {},
-      "f:castle.dev/dropped-source": {},
-      "f:castle.dev/new-volume": {},
+      [`f:${CHECKED_ANNOTATION}`]: {},
+      [`f:${DROPPED_SOURCE_ANNOTATION}`]: {},
+      [`f:${NEW_VOLUME_ANNOTATION}`]: {},
     },
   },
 };

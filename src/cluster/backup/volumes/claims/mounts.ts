@@ -13,12 +13,12 @@ import { sha256 } from "../../../../support/sha256.ts";
 import { findFolder, type VolumeObject, volumeShape } from "../../../volumes/foreign.ts";
 import {
   type Claim,
-  TEMPORARY_LABEL,
   type VolumeLocation,
   volumePath,
 } from "../../../../manifests/platform/storage/layout.ts";
 import { runInMover, type TemporaryMover } from "../../../volumes/mover.ts";
 import type { VolumeAccess } from "../stop-workloads.ts";
+import { TEMPORARY_LABEL } from "../../../../formats/kubernetes-keys.ts";
 import { HOST, type PodWait, pinTo, type TemporaryPods } from "./temporary-pods.ts";
 /** A claim's volume, as a temporary mover reaches it. */
 export interface Mounted extends VolumeLocation {

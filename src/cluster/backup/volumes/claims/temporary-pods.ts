@@ -18,9 +18,9 @@ import {
   formatClaim,
   MOVER,
   STORAGE_NAMESPACE,
-  TEMPORARY_LABEL,
 } from "../../../../manifests/platform/storage/layout.ts";
 import type { VolumeAccess } from "../stop-workloads.ts";
+import { TEMPORARY_LABEL } from "../../../../formats/kubernetes-keys.ts";
 
 /** What the pods are for. A lock excludes a second run with the same purpose. */
 type Purpose = "backup" | "restore";

@@ -15,6 +15,7 @@ import {
 import { type Api, find, listIfServed } from "../../../../clients/kubernetes/model/read.ts";
 import type { Claim } from "../../../../manifests/platform/storage/layout.ts";
 import { findDatabase } from "../selection.ts";
+import { RESTORE_FROM_ANNOTATION } from "../../../../formats/kubernetes-keys.ts";
 import { TIMELINE_STEP } from "./new-timeline.ts";
 
 const storeShape = z.object({ destinationPath: text, serverName: text, endpointURL: text });
@@ -54,8 +55,6 @@ const ObjectStores = defineKind("barmancloud.cnpg.io/v1", "ObjectStore", {
 type Cluster = ObjectOf<typeof Clusters>;
 type Stores = readonly ObjectOf<typeof ObjectStores>[];
 
-/** On a Cluster: `backup` for castle's backup, or `archive` for the archive even if castle cannot tell that it is current. */
-export const RESTORE_FROM = "castle.dev/restore-from";
 export const RECOVERY_GUIDE = '"Databases with a WAL archive" in docs/reference/volume-backups.md';
 export const NO_RECOVERY = "its Cluster has no bootstrap.recovery";
 
@@ -77,7 +76,7 @@ export async function readArchives(
       instances: cluster.spec.instances,
       defect: trustsArchive(cluster) ? undefined : findDefect(cluster, { name, endpoint }, backups),
       obstacle: findObstacle(cluster, name, stores),
-      ...(cluster.metadata.annotations[RESTORE_FROM] === "backup" && { isBypassed: true }),
+      ...(cluster.metadata.annotations[RESTORE_FROM_ANNOTATION] === "backup" && { isBypassed: true }),
     };
   };
   return new Map(clusters.map((cluster) => [formatId(cluster), describe(cluster)]));
@@ -119,7 +118,7 @@ export async function readRecovery(
 }
 
 function trustsArchive({ metadata }: Cluster): boolean {
-  return metadata.annotations[RESTORE_FROM] === "archive";
+  return metadata.annotations[RESTORE_FROM_ANNOTATION] === "archive";
 }
 
 /** The last timeline that the operator has seen, or 0. */

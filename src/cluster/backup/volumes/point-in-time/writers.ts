@@ -1,10 +1,9 @@
 import { formatId, hasLabels } from "../../../../clients/kubernetes/model/meta.ts";
 import { type Container, type Pod, Pods, UNFINISHED } from "../../../../clients/kubernetes/model/pod.ts";
 import { type Api, list } from "../../../../clients/kubernetes/model/read.ts";
-import { TEMPORARY_LABEL } from "../../../../manifests/platform/storage/layout.ts";
+import { BACKUP_PAUSE_ANNOTATION, TEMPORARY_LABEL } from "../../../../formats/kubernetes-keys.ts";
 import type { Server } from "./location-servers.ts";
 
-const PAUSE_ANNOTATION = "castle.dev/backup-pause";
 /** Below the 8 s after which a controller with Kubernetes' default lease gives up its leadership, and exits. */
 export const MAX_PAUSE_MS = 5_000;
 const SERVER_PORTS: Readonly<Record<number, string>> = { 53: "DNS", 2049: "NFS", 3260: "iSCSI" };
@@ -72,8 +71,8 @@ function findExemption(
   containers: readonly Container[],
   servers: readonly Server[],
 ): string | undefined {
-  if (/^(?:false|no)$/i.test(metadata.annotations[PAUSE_ANNOTATION] ?? ""))
-    return `has ${PAUSE_ANNOTATION}: "false"`;
+  if (/^(?:false|no)$/i.test(metadata.annotations[BACKUP_PAUSE_ANNOTATION] ?? ""))
+    return `has ${BACKUP_PAUSE_ANNOTATION}: "false"`;
   const isCritical = spec.priorityClassName?.startsWith("system-") === true;
   const isDriver = containers.some(({ volumeMounts }) =>
     volumeMounts.some(({ mountPropagation }) => mountPropagation === "Bidirectional"),
