@@ -64,21 +64,20 @@ it("a backup deletes nothing while prune would refuse, and says so", async () =>
   expect(events).toMatchObject([{ type: "warning", hint: REFUSAL.hint }]);
 });
 
-it("pin refuses while the schedule would ignore the pin", async () => {
-  const { store, schedule, pin, readPins } = await open({ lastUnchecked: onDay(0).toISOString() });
-  await expect(pin(true)).rejects.toMatchObject(REFUSAL);
-  expect(await readPins()).toEqual([false, false]);
-  await saveProtection(store, { ...schedule, format: SCHEDULE_FORMAT });
+it("a pin is stored in the form that an outdated schedule keeps", async () => {
+  const { storage, full, pin, readPins } = await open({ lastUnchecked: onDay(0).toISOString() });
   await pin(true);
   expect(await readPins()).toEqual([false, true]);
+  expect(JSON.parse(String(await storage.read(originFileName(full)))).cluster).toBe(
+    `pinned:${OWN_ORIGIN.cluster}`,
+  );
 });
 
-it("neither refuses after the schedule was removed, or if it writes to another location", async () => {
-  const { store, schedule, prune, pin } = await open();
+it("prune does not refuse after the schedule was removed, or if it writes to another location", async () => {
+  const { store, schedule, prune } = await open();
   for (const other of [undefined, { ...schedule, place: "s3://other" }]) {
     await saveProtection(store, other);
     await expect(prune()).resolves.toBeDefined();
-    await expect(pin(true)).resolves.toBeDefined();
   }
 });
 

@@ -4,13 +4,11 @@ import { addStoredAccess } from "../../cluster/backup/location/access.ts";
 import { type BackupLocation, findBackup } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { loadUserIdentity, openSecretStore } from "../../cluster/secrets/secret-store.ts";
-import { assertScheduleKeepsPins } from "../../cluster/backup/schedule/outdated.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { ignoreFailure } from "../../support/errors/failure.ts";
 
 /**
  * Pins a backup, so that it never expires, or unpins it.
- * @throws CastleError backup/not-found, backup/key, backup/schedule
+ * @throws CastleError backup/not-found, backup/key
  */
 export async function setPinned(
   context: CastleContext,
@@ -18,12 +16,8 @@ export async function setPinned(
   { from, isPinned }: { readonly from: string | undefined; readonly isPinned: boolean },
 ): Promise<BackupLocation> {
   const castle = context.castle.name;
-  const store = openSecretStore(context);
-  const withAccess = from === undefined ? await addStoredAccess(context, store) : context;
+  const withAccess = from === undefined ? await addStoredAccess(context, openSecretStore(context)) : context;
   const { storage, name } = await findBackup(withAccess, wanted, from);
-  // A pin needs no age identity, so a store that cannot be opened does not stop it.
-  const get: typeof store.get = (entry) => store.get(entry).catch(ignoreFailure);
-  if (isPinned) await assertScheduleKeepsPins({ store: { get }, storage, castle });
   const listed = (await readBackups(storage, castle)).filter((one) => one.name === name);
   const [backup] =
     listed.length === 0 || listed[0]?.origin !== undefined

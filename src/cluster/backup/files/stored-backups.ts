@@ -72,7 +72,10 @@ export interface StoredBackup {
   readonly isFromOtherHosts?: boolean;
 }
 
-/** 0.6.0 stored a pin as this prefix of the cluster ID. */
+/**
+ * Precedes the cluster ID in the origin file of a pinned backup. A schedule or a second computer that knows nothing of pins
+ * takes the backup for another cluster's, and so keeps it too.
+ */
 const PINNED = "pinned:";
 
 const originFileShape = originShape
@@ -84,12 +87,10 @@ const originFileShape = originShape
     taken: z.iso.datetime().optional(),
     /** With `taken`: its place among the backups before that time is unknown. */
     isMisdated: z.boolean().optional(),
-    /** Retention never deletes it. */
-    isPinned: z.boolean().optional(),
     /** As in its list of volumes, which takes another request. */
     save: saveShape.optional(),
   })
-  .transform((origin) =>
+  .transform((origin): typeof origin & { readonly isPinned?: boolean } =>
     origin.cluster.startsWith(PINNED)
       ? { ...origin, cluster: origin.cluster.slice(PINNED.length), isPinned: true }
       : origin,
@@ -127,7 +128,9 @@ export function formatOrigin(
   name: string,
   origin: z.infer<typeof originFileShape>,
 ): readonly [name: string, content: Buffer] {
-  return [originFileName(name), formatJson({ ...origin, isPinned: origin.isPinned || undefined })];
+  const { isPinned, ...fields } = origin;
+  const cluster = isPinned === true ? `${PINNED}${origin.cluster}` : origin.cluster;
+  return [originFileName(name), formatJson({ ...fields, cluster })];
 }
 
 export const PARALLEL_READS = 16;

@@ -53,19 +53,3 @@ export async function resolveSafeRetention(
   run.report({ type: "warning", message: `${CAUSE}, so only the schedule deletes old backups`, hint: HINT });
   return {};
 }
-
-/** @throws CastleError backup/schedule */
-export async function assertScheduleKeepsPins(place: ScheduledPlace): Promise<void> {
-  if (!(await hasOutdatedSchedule(place))) return;
-  throw new CastleError("backup/schedule", {
-    message: `${CAUSE}, which would delete a pinned backup like any other, so nothing was pinned`,
-    hint: HINT,
-  });
-}
-
-/** For the pinned save before an overwrite, which must not stop a restore. */
-export async function warnOfIgnoredPin(run: ScheduledPlace & { readonly report: Report }): Promise<void> {
-  if (!(await hasOutdatedSchedule(run))) return;
-  const message = `${CAUSE}, which lets the saved data expire like any other backup`;
-  run.report({ type: "warning", message, hint: HINT });
-}

@@ -17,7 +17,7 @@ import {
   openSecrets,
   previewRetention,
 } from "./create-backup.ts";
-import { resolveSafeRetention, warnOfIgnoredPin } from "../schedule/outdated.ts";
+import { resolveSafeRetention } from "../schedule/outdated.ts";
 import type { SaveRequest } from "../save/save-request.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import type { Castle } from "../../../spec/castle.ts";
@@ -56,7 +56,6 @@ export async function takeBackup(
   await openSecrets({ castle, infrastructure, store, signal, save });
   await prepareSftp(context, store, storage);
   const place = { store, storage, castle: castle.name, report };
-  if (save?.isReplaced === true) await warnOfIgnoredPin(place);
   const created = await createBackup({
     castle,
     infrastructure,
