@@ -39,6 +39,11 @@ it("docs/contributing/architecture.md names only files and folders that exist", 
   const paths = readdirSync(join(root, "src"), { recursive: true, encoding: "utf8" });
   const named = [...page.matchAll(/`src\/([\w./-]*\w)\/?`/g)].map(([, path = ""]) => path);
   const folders = ORDER.map((folder: string) => folder.slice("src/".length, -1));
+  const section = page.split("## The path of a backup")[1]?.split("\n## ")[0] ?? "";
+  const inBackup = [...section.matchAll(/`(?!src\/)([\w/-]+?)(\.ts|\/)`/g)].map(
+    ([, path, end]) => `cluster/backup/${path}${end === "/" ? "" : end}`,
+  );
+  expect(inBackup).toContain("cluster/backup/restore/restore-sequence.ts");
   expect(folders).toContain("features/up");
-  expect([...named, ...folders].filter((path) => !paths.includes(path))).toEqual([]);
+  expect([...named, ...inBackup, ...folders].filter((path) => !paths.includes(path))).toEqual([]);
 });
