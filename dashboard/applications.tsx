@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import { Card, Mark, type Mood } from "./marks.tsx";
 import type { DashboardApp } from "../src/features/dashboard/documents.ts";
 
@@ -11,7 +12,7 @@ const MOODS: Readonly<Record<DashboardApp["state"], Mood>> = {
 };
 
 /** Those that are not ready come first. */
-export function Applications({ apps }: { readonly apps: readonly DashboardApp[] }) {
+export function Applications({ apps }: { readonly apps: readonly DashboardApp[] }): ComponentChildren {
   const sorted = apps.toSorted((a, b) => Number(a.state === "ready") - Number(b.state === "ready"));
   return (
     <Card title="Applications">

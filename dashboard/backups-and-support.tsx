@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import { Hint } from "./commands.tsx";
 import { Card, Mark } from "./marks.tsx";
 import { formatSeconds, secondsSince } from "./time.ts";
@@ -9,7 +10,7 @@ interface BackupsAndSupportProps {
   readonly now: number;
 }
 
-export function BackupsAndSupport({ backups, support, now }: BackupsAndSupportProps) {
+export function BackupsAndSupport({ backups, support, now }: BackupsAndSupportProps): ComponentChildren {
   const { schedule } = backups;
   return (
     <Card title="Backups and support">

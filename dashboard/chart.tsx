@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import { useMemo } from "preact/hooks";
 import { formatClock, place, type Span } from "./time.ts";
 import type { DashboardChart } from "../src/features/dashboard/documents.ts";
@@ -26,7 +27,7 @@ interface ChartProps {
   readonly onCursor: (at: number | undefined) => void;
 }
 
-export function Chart({ chart, span, cursor, onCursor }: ChartProps) {
+export function Chart({ chart, span, cursor, onCursor }: ChartProps): ComponentChildren {
   const { kind, source, lines } = chart;
   const top = Math.max(LEAST_TOP[kind], ...lines.flatMap(({ values }) => values.map((value) => value ?? 0)));
   const begun = Date.parse(chart.from);

@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import { describeProtection } from "../src/cluster/volumes/claim-text.ts";
 import { Card, Mark, type Mood } from "./marks.tsx";
 import type { DashboardClaims } from "../src/features/dashboard/documents.ts";
@@ -28,7 +29,7 @@ interface ClaimsProps {
 }
 
 /** Those without a backup come first. */
-export function Claims({ claims, isStale, now }: ClaimsProps) {
+export function Claims({ claims, isStale, now }: ClaimsProps): ComponentChildren {
   if ("length" in claims && claims.length === 0) return null;
   return (
     <div class={isStale ? "cards stale" : "cards"}>

@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import { createContext } from "preact";
 import { useContext, useState } from "preact/hooks";
 import { splitCommands } from "../src/features/dashboard/commands-in-text.ts";
@@ -6,7 +7,7 @@ import { splitCommands } from "../src/features/dashboard/commands-in-text.ts";
 export const SpecFile = createContext<string | undefined>(undefined);
 
 /** Shows a hint with a copy button for each command in it. */
-export function Hint({ text }: { readonly text: string }) {
+export function Hint({ text }: { readonly text: string }): ComponentChildren {
   const parts = splitCommands(text, useContext(SpecFile));
   return (
     <span class="hint">

@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { Mark } from "./marks.tsx";
 import { formatClock, formatSeconds, place, type Span } from "./time.ts";
@@ -18,7 +19,7 @@ interface LaneProps {
 }
 
 /** Shows events of one kind on the time axis. Arrow keys move between them. */
-export function Lane({ events, span, pointed, onPoint }: LaneProps) {
+export function Lane({ events, span, pointed, onPoint }: LaneProps): ComponentChildren {
   const current = events.find((event) => pointed !== undefined && eventKey(event) === eventKey(pointed));
   return (
     <div class="track lane" onKeyDown={moveFocus} onPointerLeave={() => onPoint(undefined)}>
@@ -58,7 +59,13 @@ function moveFocus(event: KeyboardEvent): void {
 }
 
 /** Shows an event as text. */
-export function Moment({ event, now }: { readonly event: DashboardEvent; readonly now: number }) {
+export function Moment({
+  event,
+  now,
+}: {
+  readonly event: DashboardEvent;
+  readonly now: number;
+}): ComponentChildren {
   const { at, object, text, state } = event;
   return (
     <>
@@ -87,7 +94,7 @@ interface EventListProps {
   readonly pointed: string | undefined;
 }
 
-export function EventList({ events, now, pointed }: EventListProps) {
+export function EventList({ events, now, pointed }: EventListProps): ComponentChildren {
   const [isWhole, setWhole] = useState(false);
   const shown = isWhole ? events : events.slice(0, FEW);
   return (

@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import { Hint } from "./commands.tsx";
 import { Card, Mark } from "./marks.tsx";
 import type { DashboardDocument } from "../src/features/dashboard/documents.ts";
@@ -8,7 +9,7 @@ interface FindingsProps {
   readonly isWorking: boolean;
 }
 
-export function Findings({ findings, isWorking }: FindingsProps) {
+export function Findings({ findings, isWorking }: FindingsProps): ComponentChildren {
   if (findings.length === 0) return null;
   const list = (
     <ul class="plain">

@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { Chart } from "./chart.tsx";
 import { EventList, eventKey, Lane, Moment } from "./events.tsx";
@@ -39,7 +40,7 @@ interface LastDayProps {
 }
 
 /** Shows events and charts on a shared time axis. Clicking a kind filters the events. */
-export function LastDay({ events, charts, now }: LastDayProps) {
+export function LastDay({ events, charts, now }: LastDayProps): ComponentChildren {
   const [kind, setKind] = useState<DashboardEventKind>();
   const [pointed, setPointed] = useState<DashboardEvent>();
   const [cursor, setCursor] = useState<number>();

@@ -12,7 +12,7 @@ const SIGNS: Readonly<Record<Mood, readonly [sign: string, word: string]>> = {
 };
 
 /** A status symbol, so that color is never the only indicator. */
-export function Mark({ mood }: { readonly mood: Mood }) {
+export function Mark({ mood }: { readonly mood: Mood }): ComponentChildren {
   const [sign, word] = SIGNS[mood];
   return (
     <span class={`mark ${mood}`} role="img" aria-label={word}>
@@ -21,7 +21,13 @@ export function Mark({ mood }: { readonly mood: Mood }) {
   );
 }
 
-export function Card({ title, children }: { readonly title: string; readonly children: ComponentChildren }) {
+export function Card({
+  title,
+  children,
+}: {
+  readonly title: string;
+  readonly children: ComponentChildren;
+}): ComponentChildren {
   return (
     <section class="card">
       <h2>{title}</h2>
@@ -39,7 +45,7 @@ export function Meter({
   readonly label: string;
   readonly share: number;
   readonly words: string;
-}) {
+}): ComponentChildren {
   return (
     <div class="meter">
       <span>{label}</span>

@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import { Mark, Meter, type Mood } from "./marks.tsx";
 import { formatSeconds, secondsSince } from "./time.ts";
 import type { DashboardNode } from "../src/features/dashboard/documents.ts";
@@ -9,7 +10,13 @@ const ROLES = new Map([
 ]);
 
 /** Shows the machines, or the planned ones if the cluster does not exist yet. */
-export function Nodes({ nodes, now }: { readonly nodes: readonly DashboardNode[]; readonly now: number }) {
+export function Nodes({
+  nodes,
+  now,
+}: {
+  readonly nodes: readonly DashboardNode[];
+  readonly now: number;
+}): ComponentChildren {
   const isPlanned = nodes.every(({ power }) => power === "missing");
   return (
     <ul class="nodes" aria-label="Nodes">

@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import { Hint } from "./commands.tsx";
 import { Card, Mark, type Mood } from "./marks.tsx";
 import { formatSeconds, secondsSince } from "./time.ts";
@@ -19,7 +20,13 @@ interface RunProps {
 }
 
 /** Shows the active run, or else the last one if it was unsuccessful or finished recently. */
-export function PresentRun({ runs, now }: { readonly runs: readonly DashboardRun[]; readonly now: number }) {
+export function PresentRun({
+  runs,
+  now,
+}: {
+  readonly runs: readonly DashboardRun[];
+  readonly now: number;
+}): ComponentChildren {
   const run = runs.find(({ state }) => state === "running") ?? runs[0];
   if (run === undefined) return null;
   const { verb, state, ended } = run;

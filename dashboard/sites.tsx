@@ -1,7 +1,14 @@
+import type { ComponentChildren } from "preact";
 import { Mark, type Mood } from "./marks.tsx";
 import type { DashboardSite } from "../src/features/dashboard/documents.ts";
 
-export function Site({ site, castle }: { readonly site: DashboardSite; readonly castle: number }) {
+export function Site({
+  site,
+  castle,
+}: {
+  readonly site: DashboardSite;
+  readonly castle: number;
+}): ComponentChildren {
   const { name, host, url, certificate, daysLeft, release, page } = site;
   const isWell = page?.failed === undefined && (certificate === "valid" || certificate === "none");
   const mood: Mood = page === undefined ? "unknown" : isWell ? "good" : "bad";

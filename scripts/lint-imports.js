@@ -1,4 +1,5 @@
-// A plugin for oxlint that enforces two tables of the docs: the order of imports, and who reads the environment.
+// A plugin for oxlint that enforces the order of imports and who reads the environment, from two tables of the docs,
+// and that types are declared.
 import { readFileSync } from "node:fs";
 import { dirname, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -105,7 +106,21 @@ function createProcessRule(context) {
   };
 }
 
+/** To learn the fields of `ReturnType<typeof f>`, a reader would have to read the body of `f`. */
+function createReturnTypeRule(context) {
+  return {
+    TSTypeReference: (node) => {
+      if (node.typeName.name === "ReturnType")
+        context.report({ node, message: "Declare this type, or derive it from its schema" });
+    },
+  };
+}
+
 export default {
   meta: { name: "castle" },
-  rules: { "import-order": { create }, "no-process": { create: createProcessRule } },
+  rules: {
+    "import-order": { create },
+    "no-process": { create: createProcessRule },
+    "no-return-type": { create: createReturnTypeRule },
+  },
 };

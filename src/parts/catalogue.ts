@@ -1,7 +1,7 @@
 import { buildCosts } from "./build-costs.ts";
 import { renderBaseRuntimeSpec } from "./base-runtime-spec.ts";
 import { ciliumCatalogue } from "./cilium-catalogue.ts";
-import { goProgram } from "./go-program.ts";
+import { goProgram, type GoProgram } from "./go-program.ts";
 import { nodeImagePart } from "./image-part.ts";
 import { imageRecipes } from "./image-recipe.ts";
 import { leafPart, type Part, type PartRecipe, type PinnedModule } from "./part.ts";
@@ -17,8 +17,7 @@ export interface LabReleases {
   readonly kubernetes: KubernetesRelease;
 }
 
-const program = (fields: Omit<Parameters<typeof goProgram>[0], "set">) =>
-  goProgram({ ...fields, set: "machines" });
+const program = (fields: Omit<GoProgram, "set">) => goProgram({ ...fields, set: "machines" });
 
 /** The pins of a release; those of new clusters are in `go.mod`. */
 function pinned(group: string, release: string, newest: string): PinnedModule {

@@ -2,7 +2,7 @@ import type { PartRecipe, PartSource } from "./part.ts";
 
 type GoSource = Extract<PartSource, { kind: "go" }>;
 
-interface GoProgram extends Pick<PartRecipe, "name" | "version" | "purpose" | "set"> {
+export interface GoProgram extends Pick<PartRecipe, "name" | "version" | "purpose" | "set"> {
   readonly wanted?: boolean;
   readonly source: Omit<GoSource, "kind" | "programs"> & { readonly package: string };
 }

@@ -1,10 +1,9 @@
 import { basename } from "node:path";
 import { CastleError } from "../support/errors/castle-error.ts";
 import { parseImageName } from "../clients/registry/image-name.ts";
-import { openUpstream } from "../clients/registry/open-registry.ts";
+import { openUpstream, type Upstream } from "../clients/registry/open-registry.ts";
 import { downloadText } from "../support/download.ts";
 import type { OfficialImage, ReleaseFile } from "./upstream.ts";
-import type { RegistryClient } from "../clients/registry/registry-client.ts";
 
 export interface UpstreamOptions {
   /** Has the proxy variables, CASTLE_MIRROR and GOPROXY. */
@@ -24,16 +23,11 @@ export function applyMirror({ env }: UpstreamOptions, url: string): string {
   return mirror === "" ? url : `${mirror}/${url.slice("https://".length)}`;
 }
 
-export interface ImageRegistry {
-  readonly registry: RegistryClient;
-  readonly repository: string;
-}
-
 export function openImageRegistry(
   { host, repository }: OfficialImage,
   { env, connectTimeout, signal }: UpstreamOptions,
   attempts: number,
-): ImageRegistry {
+): Upstream {
   return openUpstream(parseImageName(`${host}/${repository}`), {
     environment: env,
     connectTimeout,

@@ -28,14 +28,16 @@ export function openRegistry(
   });
 }
 
+export interface Upstream {
+  readonly registry: RegistryClient;
+  readonly repository: string;
+}
+
 /**
  * Where to pull a public image from: its own registry, or the repository [PATH/]HOST/REPOSITORY of CASTLE_MIRROR.
  * @throws CastleError command/usage
  */
-export function openUpstream(
-  image: ImageName,
-  options: OpenRegistryOptions,
-): { readonly registry: RegistryClient; readonly repository: string } {
+export function openUpstream(image: ImageName, options: OpenRegistryOptions): Upstream {
   const mirror = options.environment["CASTLE_MIRROR"] ?? "";
   if (mirror === "")
     return { registry: openRegistry(image, { ...options, isPublic: true }), repository: image.repository };

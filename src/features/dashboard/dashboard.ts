@@ -8,7 +8,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { openDashboardSources } from "./dashboard-sources.ts";
 import { History } from "./history.ts";
-import { type DashboardFile, serveDashboard, type DashboardServer } from "./server.ts";
+import { type DashboardFile, serveDashboard, type DashboardServer, type ServerOptions } from "./server.ts";
 import { DashboardWatcher } from "./watcher.ts";
 
 /**
@@ -35,7 +35,7 @@ export async function openWatchers(
 
 /** Serves the page, and starts to read the first cluster. @throws CastleError command/usage if the port is in use */
 export async function startDashboard(
-  options: Omit<Parameters<typeof serveDashboard>[0], "files">,
+  options: Omit<ServerOptions, "files">,
   signal: AbortSignal,
 ): Promise<DashboardServer> {
   const { port } = options;

@@ -9,7 +9,7 @@ export interface DashboardFile {
   readonly content: Uint8Array;
 }
 
-interface ServerOptions {
+export interface ServerOptions {
   /** 0 selects a free port. */
   readonly port: number;
   readonly watchers: readonly DashboardWatcher[];

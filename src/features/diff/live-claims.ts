@@ -5,7 +5,7 @@ import type { HostContext } from "../../cluster/context/context.ts";
 import type { Trees } from "./trees.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { matchesPattern } from "../../support/pattern.ts";
-import { findClaimState } from "../../cluster/backup/volumes/claim-states.ts";
+import { findClaimState, type Subject } from "../../cluster/backup/volumes/claim-states.ts";
 import type { AccessFiles, LiveCluster } from "./live-cluster.ts";
 import type { ClaimState } from "../../cluster/volumes/documents.ts";
 import type { DataChange, DiffReport } from "./documents.ts";
@@ -152,7 +152,7 @@ function findClaims(pattern: string, { claims, backups, reason }: LiveCluster): 
   ];
 }
 
-function findState(subject: Parameters<typeof findClaimState>[0], found: LiveCluster["backups"]): ClaimState {
+function findState(subject: Subject, found: LiveCluster["backups"]): ClaimState {
   // Without the backups, the selection is unknown too.
   if (found === undefined) return findClaimState({ claim: subject.claim, choice: "included" }, undefined);
   const state = findClaimState(subject, found.backups, found.copies);

@@ -57,7 +57,7 @@ export async function findRemovedApis(
 }
 
 async function queryApiServer(
-  run: Parameters<typeof findRemovedApis>[0],
+  run: Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">,
   node: CastleNode,
   minor: number,
 ): Promise<readonly RequestedApi[]> {

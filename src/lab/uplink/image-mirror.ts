@@ -5,8 +5,9 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { ImageStore } from "../../clients/registry/image-store.ts";
 import type { RegistryManifest } from "../../clients/registry/registry-client.ts";
 import { type Pull, parsePull } from "./protocol.ts";
-import type { Registries, Upstream } from "./registries.ts";
+import type { Registries } from "./registries.ts";
 import type { UplinkSettings } from "./settings.ts";
+import type { Upstream } from "../../clients/registry/open-registry.ts";
 
 /** How long a registry has to confirm a cached tag. containerd gives up after 30 s. */
 const REFRESH_TIMEOUT_MS = 10_000;

@@ -1,14 +1,12 @@
 import type { Dispatcher } from "undici";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { type ImageName, registryEndpoint } from "../../clients/registry/image-name.ts";
-import { openUpstream } from "../../clients/registry/open-registry.ts";
+import { openUpstream, type Upstream } from "../../clients/registry/open-registry.ts";
 import { RegistryClient } from "../../clients/registry/registry-client.ts";
 import type { FoundCredentials } from "../../clients/registry/registry-credentials.ts";
 import { describeNetworkError, type Environment, loadHttpClient } from "../../support/http.ts";
 import { Secret } from "../../support/secret.ts";
 import type { Dialer } from "./dialer.ts";
-
-export type Upstream = ReturnType<typeof openUpstream>;
 
 interface RegistriesOptions {
   readonly isEnabled: boolean;

@@ -18,7 +18,7 @@ export type ObjectOf<Kind extends ResourceKind> = z.infer<Kind["shape"]>;
 export interface DefinedKind<Kind extends string, Fields extends z.ZodRawShape> extends KindLocation {
   readonly kind: Kind;
   readonly shape: z.ZodObject<
-    z.util.Extend<typeof objectShape.shape & { kind: z.ZodType<Kind, unknown> }, z.util.Writeable<Fields>>
+    z.util.Extend<typeof objectShape.shape & { kind: z.ZodType<Kind> }, z.util.Writeable<Fields>>
   >;
 }
 

@@ -5,7 +5,7 @@ import { adviseGrant, certificateUntrusted, endpointUnreachable, tokenRejected }
 import type { Diagnostic } from "./terraform-message.ts";
 import type { TerraformOutcome } from "./terraform-process.ts";
 
-interface TerraformContext {
+export interface TerraformContext {
   readonly endpoint: string;
   readonly directory: string;
   /** Absent for a command that does not call Proxmox. */

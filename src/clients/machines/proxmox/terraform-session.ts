@@ -2,13 +2,13 @@ import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { Report } from "../../../support/journal/step.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import type { ProxmoxConnection } from "./connection.ts";
-import { translateTerraformError, needsInit } from "./terraform-errors.ts";
+import { translateTerraformError, needsInit, type TerraformContext } from "./terraform-errors.ts";
 import { clearEarlierRun, clearRunRecord, recordRun } from "./earlier-run.ts";
 import { selectEndpoint } from "./failover.ts";
 import { installProvider, terraformEnvironment } from "./provider-install.ts";
 import { ResourceProgress } from "./resource-progress.ts";
 import { protectState } from "./state-file.ts";
-import { callTerraform, type TerraformOutcome } from "./terraform-process.ts";
+import { callTerraform, type TerraformOutcome, type TerraformCall } from "./terraform-process.ts";
 import type { TerraformProgram } from "../terraform-program.ts";
 import { isInitialized, writeWorkspace } from "./workspace.ts";
 import { type Holder, omitHeldDisks } from "./adopted-disks/inventory.ts";
@@ -90,7 +90,7 @@ export class TerraformSession {
     return exitCode === 0 || accept.includes(exitCode);
   }
 
-  #context(): Parameters<typeof translateTerraformError>[1] {
+  #context(): TerraformContext {
     const { connection, directory } = this.#options;
     return { endpoint: connection.endpoint, directory, access: connection };
   }
@@ -126,7 +126,7 @@ export class TerraformSession {
     }
   }
 
-  #environment(): Parameters<typeof callTerraform>[0]["env"] {
+  #environment(): TerraformCall["env"] {
     const { connection, cliConfig } = this.#options;
     return {
       ...terraformEnvironment(cliConfig),

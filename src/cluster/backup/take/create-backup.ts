@@ -25,7 +25,7 @@ import { readComponentImages, versionOfImage } from "../../../clients/talos/comp
 import { getVersion } from "../../../clients/talos/machine.ts";
 import { readCredentials } from "../../../clients/talos/talosconfig.ts";
 import { ensureVolumesKey } from "../volumes/repository.ts";
-import { type WrittenBackup, writeBackup } from "../volumes/write-backup.ts";
+import { type WrittenBackup, writeBackup, type BackupTarget } from "../volumes/write-backup.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { localKubeconfig } from "../../infrastructure/client-config.ts";
 import { readInterruptedRestore, resumeCommand } from "../../infrastructure/ledger/unfinished.ts";
@@ -163,7 +163,7 @@ async function assertVolumesRestored(run: CheckRun): Promise<void> {
 }
 
 async function writeWithVolumes(
-  run: BackupRun & Pick<Parameters<typeof writeBackup>[0], "correctDates">,
+  run: BackupRun & Pick<BackupTarget, "correctDates">,
   secrets: Map<string, Secret>,
   draft: BackupDraft,
 ): Promise<WrittenBackup> {

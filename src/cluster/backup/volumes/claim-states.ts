@@ -8,7 +8,7 @@ import type { ClaimState } from "../../volumes/documents.ts";
 
 export const NOT_READ = "the newest backup could not read it";
 
-type Subject = Choice & Pick<SurveyedClaim, "claim"> & Partial<Pick<SurveyedClaim, "request">>;
+export type Subject = Choice & Pick<SurveyedClaim, "claim"> & Partial<Pick<SurveyedClaim, "request">>;
 
 /**
  * Combines what castle.yaml selects with what the backups contain.

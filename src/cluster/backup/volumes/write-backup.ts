@@ -46,7 +46,7 @@ import { snapshotVolumes } from "./snapshot-volumes.ts";
 import type { SnapshotRun } from "./take-snapshot.ts";
 import { NAMESPACE_OBJECT } from "../../volumes/storage-class.ts";
 
-interface BackupTarget extends Omit<RetentionRun, "castle" | "writer"> {
+export interface BackupTarget extends Omit<RetentionRun, "castle" | "writer"> {
   /** The age recipients that the file is encrypted for, separated by spaces. */
   readonly recipient: string;
   /** Opens backups that were renamed. */

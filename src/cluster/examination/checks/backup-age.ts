@@ -4,6 +4,7 @@ import type { Examination } from "../examination.ts";
 import { DAY_MS, HOUR_MS } from "../../../support/units.ts";
 import { critical, suggest, warning } from "../advice.ts";
 import { onCluster, type Rule } from "../rule.ts";
+import type { HintedMessage } from "../../../support/errors/castle-error.ts";
 
 const MAX_PROOF_DAYS = 90;
 const VERIFY = "castle backup verify";
@@ -64,7 +65,7 @@ function awaitsFirstRun({ castle, at, backups, schedule }: Examination): boolean
 }
 
 /** A reminder, which does not make the cluster unhealthy. */
-export function findOldVerification({ at, backups }: Examination) {
+export function findOldVerification({ at, backups }: Examination): readonly HintedMessage[] {
   if (backups === undefined || "unreachable" in backups || backups.provedAt === undefined) return [];
   const days = Math.floor((at.getTime() - backups.provedAt.getTime()) / DAY_MS);
   return days > MAX_PROOF_DAYS

@@ -5,6 +5,7 @@ import { type Examination, reachableNodes } from "../examination.ts";
 import { HOUR_MS } from "../../../support/units.ts";
 import { suggest, warning } from "../advice.ts";
 import { type FindingBody, onCluster, type Rule } from "../rule.ts";
+import type { HintedMessage } from "../../../support/errors/castle-error.ts";
 
 const KUBECTL = `castle kubectl -- -n ${STORAGE_NAMESPACE}`;
 
@@ -36,7 +37,7 @@ function warn(message: string, command: string): readonly FindingBody[] {
 }
 
 /** A reminder that etcd has outgrown the request, which does not make the cluster unhealthy. */
-export function findLowBackupMemory(examination: Examination) {
+export function findLowBackupMemory(examination: Examination): readonly HintedMessage[] {
   const { schedule } = examination;
   const sizes = reachableNodes(examination).flatMap(({ etcd }) => etcd?.status.size ?? []);
   if (

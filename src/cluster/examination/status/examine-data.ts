@@ -8,8 +8,9 @@ import type { ClaimState } from "../../volumes/documents.ts";
 import { HOUR_MS } from "../../../support/units.ts";
 import type { Examination } from "../examination.ts";
 import { examineClaims, type FoundClaims } from "../examine/examine.ts";
+import type { Probes } from "../examine/probes.ts";
 
-type ClaimProbes = Parameters<typeof examineClaims>[0];
+type ClaimProbes = Pick<Probes, "castle" | "kubeconfig" | "thorough" | "signal">;
 type ExaminedData = Pick<Examination, "backups" | "volumes">;
 
 /** The number of newest backups whose lists of volumes are read. */

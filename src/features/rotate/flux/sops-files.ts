@@ -2,7 +2,7 @@ import { CastleError } from "../../../support/errors/castle-error.ts";
 import { commitToTip } from "../../../clients/git/commit-to-tip.ts";
 import { Repository, type Tip } from "../../../clients/git/repository.ts";
 import { isFile } from "../../../clients/git/tree-entry.ts";
-import { detectAnySopsFormat, rotateSopsFile } from "../../../clients/secrets/sops-file.ts";
+import { detectAnySopsFormat, rotateSopsFile, type SopsContext } from "../../../clients/secrets/sops-file.ts";
 import { Secret } from "../../../support/secret.ts";
 
 /** An age key, and the one that takes its place. */
@@ -50,8 +50,6 @@ export async function findSopsFiles(
   }
   return found;
 }
-
-type SopsContext = Parameters<typeof rotateSopsFile>[0];
 
 async function reencrypt(
   context: SopsContext,

@@ -9,7 +9,7 @@ import type { PreflightFault } from "../../plan.ts";
 import { assertNoFaults, describeMissingPrivileges, preflight } from "../preflight.ts";
 import { findOnlyPool, missingPrivileges } from "../privileges.ts";
 import { type ApiAccess, type ProxmoxClient, withProxmox } from "../proxmox-client.ts";
-import { fitProxmox } from "./fit-proxmox.ts";
+import { fitProxmox, type FitOptions } from "./fit-proxmox.ts";
 import { type Inventory, readInventory } from "./inventory.ts";
 import { preflightError } from "../../preflight-error.ts";
 import type { SpecDraft } from "../../providers.ts";
@@ -27,7 +27,7 @@ const UNKNOWN_SIZE: Note = {
   hint: "check them in castle.yaml, or run as root on a Proxmox host: pveum role modify Castle --privs Sys.Audit --append 1",
 };
 
-export interface DraftOptions extends Pick<Parameters<typeof fitProxmox>[1], "name" | "bridge" | "gateway"> {
+export interface DraftOptions extends Pick<FitOptions, "name" | "bridge" | "gateway"> {
   /** The name of the spec's file, for messages. */
   readonly file: string;
   readonly report: Report;

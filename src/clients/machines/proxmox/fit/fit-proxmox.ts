@@ -13,7 +13,7 @@ import { choosePlacement, describeRoom, findShortage, type NodeGroup, type Shape
 /** A cluster's VM IDs are in a block of this size. */
 const ID_BLOCK = 1000;
 
-interface FitOptions extends NetworkChoice, Omit<ApiAccess, "token"> {
+export interface FitOptions extends NetworkChoice, Omit<ApiAccess, "token"> {
   readonly name: string;
   readonly shapes?: readonly Shape[];
 }
