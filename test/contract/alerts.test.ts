@@ -5,7 +5,7 @@ import { rules } from "../../src/manifests/platform/monitoring/rules.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { formatMetrics } from "../../src/cluster/backup/schedule/status.ts";
 import { notify } from "../../src/cluster/backup/schedule/notification.ts";
-import { settingsShape } from "../../src/cluster/backup/schedule/settings.ts";
+import { settingsShape } from "../../src/formats/backup/schedule.ts";
 import { describeIncomplete } from "../../src/cluster/backup/volumes/write-backup.ts";
 import {
   serveMail,

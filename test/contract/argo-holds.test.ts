@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { savedClaimShape } from "../../src/cluster/backup/files/contents.ts";
+import { savedClaimShape } from "../../src/formats/backup/contents.ts";
 import { applyObjects } from "../../src/clients/kubernetes/apply.ts";
 import { list } from "../../src/clients/kubernetes/model/read.ts";
 import { PersistentVolumeClaims } from "../../src/clients/kubernetes/model/storage.ts";

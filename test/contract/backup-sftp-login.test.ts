@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { backupFileName } from "../../src/cluster/backup/files/file-name.ts";
+import { backupFileName } from "../../src/formats/backup/file-name.ts";
 import { planProtection } from "../../src/cluster/backup/schedule/install-schedule.ts";
 import { describeWeakening, saveProtection } from "../../src/cluster/backup/take/protection.ts";
 import { openStorage } from "../../src/cluster/backup/schedule/scheduled-backup.ts";

@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { backupFileName } from "../../src/cluster/backup/files/file-name.ts";
+import { backupFileName } from "../../src/formats/backup/file-name.ts";
 import { readBackups, removeBackup, writeProof } from "../../src/cluster/backup/files/stored-backups.ts";
 import { createFolderStorage } from "../../src/clients/storage/folder.ts";
 import { parseS3Address, createS3Storage } from "../../src/clients/storage/s3/s3.ts";

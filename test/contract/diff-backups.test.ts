@@ -1,9 +1,9 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
-import { backupFileName } from "../../src/cluster/backup/files/file-name.ts";
+import { backupFileName } from "../../src/formats/backup/file-name.ts";
 import type { BackupStorage } from "../../src/clients/storage/storage.ts";
-import { formatSidecars } from "../../src/cluster/backup/files/stored-backups.ts";
+import { formatSidecars } from "../../src/formats/backup/sidecars.ts";
 import { openBackupStorage, openStorageAt } from "../../src/cluster/backup/open-storage.ts";
 import { resolvePaths } from "../../src/cluster/context/context.ts";
 import { openSecretStore } from "../../src/cluster/secrets/secret-store.ts";
@@ -11,7 +11,7 @@ import { loadCastle } from "../../src/cluster/config/spec-file.ts";
 import { buildKubeconfig, currentEntries, withServer } from "../../src/clients/kubernetes/kubeconfig.ts";
 import { SCHEDULE_SECRET } from "../../src/cluster/backup/take/protection.ts";
 import { addLiveData, addVolumes } from "../../src/features/diff/live-claims.ts";
-import { FILES } from "../../src/cluster/backup/schedule/settings.ts";
+import { SCHEDULE_FILES } from "../../src/formats/backup/schedule.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { createChange } from "../fixtures/diff-repository.ts";
@@ -210,7 +210,7 @@ it("finds scheduled backups with only a kubeconfig, and otherwise calls them unk
     },
     selection: { include: ["*/*"] },
   };
-  const stringData = { [FILES.settings]: JSON.stringify(settings) };
+  const stringData = { [SCHEDULE_FILES.settings]: JSON.stringify(settings) };
   await create(`namespaces/${SCHEDULE_SECRET.namespace}/secrets`, { metadata: SCHEDULE_SECRET, stringData });
   expect(await diff("--kubeconfig", "../kubeconfig")).toMatch(BACKED_UP);
   await proxy.cut();

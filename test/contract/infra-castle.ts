@@ -1,4 +1,5 @@
-import { imageVolumes, talosImage } from "../../src/clients/machines/proxmox/image.ts";
+import { imageVolumes } from "../../src/formats/proxmox/image-name.ts";
+import { talosImage } from "../../src/clients/machines/proxmox/image.ts";
 import type { Castle, CastleNode } from "../../src/spec/castle.ts";
 import { fortress, fortressNode } from "../fixtures/talos/castle.ts";
 

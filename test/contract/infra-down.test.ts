@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { join } from "node:path";
 import { writeFile } from "node:fs/promises";
-import { backupFileName, volumesFileName } from "../../src/cluster/backup/files/file-name.ts";
+import { backupFileName, volumesFileName } from "../../src/formats/backup/file-name.ts";
 import { openBackupStorage } from "../../src/cluster/backup/open-storage.ts";
 import { requireInfrastructure } from "../../src/cluster/hypervisor/infrastructure.ts";
 import { warnOfLostDisks } from "../../src/cluster/backup/loss/lost-disks.ts";

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { savedClaimShape } from "../../src/cluster/backup/files/contents.ts";
+import { savedClaimShape } from "../../src/formats/backup/contents.ts";
 import { pauseRemediation } from "../../src/clients/flux/remediation.ts";
 import { POLICY_NAME } from "../../src/clients/flux/remediation-policy.ts";
 import { Policies } from "../../src/clients/kubernetes/model/admission.ts";

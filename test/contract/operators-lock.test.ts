@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { execa } from "execa";
 import { fileURLToPath } from "node:url";
 import type { StepEvent } from "../../src/support/journal/step.ts";
-import type { LockRecord } from "../../src/cluster/change/lock/lock-record.ts";
+import type { LockRecord } from "../../src/formats/lock-record.ts";
 import { withOperatorsLock } from "../../src/cluster/change/lock/operators-lock.ts";
 import type { ProxmoxConnection } from "../../src/clients/machines/providers.ts";
 import { createPoolLock } from "../../src/clients/machines/proxmox/pool-lock.ts";

@@ -4,13 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { CastleError } from "../../src/support/errors/castle-error.ts";
-import {
-  PHASES,
-  type CaRotation,
-  applyPhase,
-  issueAdmin,
-  readCaRotation,
-} from "../../src/cluster/infrastructure/ca-rotation.ts";
+import { PHASES, type CaRotation, type AuthorityName } from "../../src/formats/secrets/ca-rotation.ts";
+import { applyPhase, issueAdmin, readCaRotation } from "../../src/cluster/infrastructure/ca-rotation.ts";
 import { parseClientCertificate } from "../../src/cluster/infrastructure/saved-credentials.ts";
 import { restoreSecrets } from "../../src/features/restore/restore-secrets.ts";
 import { CREDENTIAL_NAMES, type CaCluster, runPhases } from "../../src/features/rotate/ca/phases.ts";
@@ -21,7 +16,6 @@ import type { Castle } from "../../src/spec/castle.ts";
 import { run } from "../../src/support/run.ts";
 import { Secret } from "../../src/support/secret.ts";
 import {
-  type AuthorityName,
   assertAuthoritiesCurrent,
   listTrusted,
   readAuthority,

@@ -25,7 +25,7 @@ import {
   resticEnvironment,
 } from "../../src/cluster/backup/volumes/repository.ts";
 import { openRestoreSource } from "../../src/cluster/backup/restore/open-repository.ts";
-import { settingsShape } from "../../src/cluster/backup/schedule/settings.ts";
+import { settingsShape } from "../../src/formats/backup/schedule.ts";
 import { KEY, S3Server } from "./backup/s3-server.ts";
 import { type Cluster, createCluster } from "../fixtures/rotating-cluster.ts";
 import { rebuild } from "../../src/features/reset/rebuild.ts";

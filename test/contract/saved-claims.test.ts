@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import type { SavedClaim } from "../../src/cluster/backup/files/contents.ts";
+import type { SavedClaim } from "../../src/formats/backup/contents.ts";
 import { createFolderStorage } from "../../src/clients/storage/folder.ts";
 import { CastleError } from "../../src/support/errors/castle-error.ts";
 import { Namespaces, ServiceAccounts } from "../../src/clients/kubernetes/model/core.ts";

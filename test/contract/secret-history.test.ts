@@ -7,7 +7,7 @@ import { replaceRecipients } from "../../src/cluster/backup/take/protection.ts";
 import { assertDurable } from "../../src/cluster/secrets/durable-store.ts";
 import { deriveRecipient, generateKey } from "../../src/clients/secrets/age.ts";
 import { readVersions } from "../../src/clients/secrets/encrypted-file.ts";
-import { formerName } from "../../src/clients/secrets/store.ts";
+import { formerName } from "../../src/formats/secrets/names.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { releases } from "../fixtures/released-castle.ts";
 import { KEY, S3Server } from "./backup/s3-server.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { sealBackup } from "../../src/cluster/backup/files/archive.ts";
-import { backupFileName } from "../../src/cluster/backup/files/file-name.ts";
+import { backupFileName } from "../../src/formats/backup/file-name.ts";
 import { openRestore, writeMissingFiles } from "../../src/features/restore/open-backup.ts";
 import { openSecretStore } from "../../src/cluster/secrets/secret-store.ts";
 import { loadCastle } from "../../src/cluster/config/spec-file.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { documents } from "../../src/cli/documents.ts";
-import { homeOf } from "../../src/cluster/infrastructure/home.ts";
+import { homeOf } from "../../src/formats/home/paths.ts";
 import { withLocalLock } from "../../src/cluster/change/lock/local-lock.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { BlogCastle } from "./blog-castle.ts";

@@ -2,13 +2,15 @@
 import { cp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import type { InheritanceQuery } from "../../src/clients/machines/proxmox/inheritance/records.ts";
-import { findPredecessors } from "../../src/clients/machines/proxmox/inheritance/records.ts";
+import {
+  type InheritanceQuery,
+  findPredecessors,
+} from "../../src/clients/machines/proxmox/inheritance/records.ts";
 import type { ProxmoxClient } from "../../src/clients/machines/proxmox/proxmox-client.ts";
 import { readIntactRecord } from "../../src/clients/secrets/record.ts";
 import { readAllSecrets } from "../../src/clients/secrets/store.ts";
 import { createFolderStorage } from "../../src/clients/storage/folder.ts";
-import { sshKeysShape } from "../../src/clients/storage/sftp/keys.ts";
+import { sshKeysShape } from "../../src/formats/secrets/backup-access.ts";
 import { completeBackups } from "../../src/cluster/backup/files/complete-backups.ts";
 import { listCopies, listLosses } from "../../src/cluster/backup/files/copies.ts";
 import { findExpired } from "../../src/cluster/backup/files/retention.ts";
@@ -16,7 +18,7 @@ import { openStoredBackup } from "../../src/cluster/backup/files/rotated-secrets
 import { findLevel, readBackups } from "../../src/cluster/backup/files/stored-backups.ts";
 import { loadCastle } from "../../src/cluster/config/spec-file.ts";
 import { openSecretStore } from "../../src/cluster/secrets/secret-store.ts";
-import { parseSiteLock } from "../../src/features/publish/lock/site-lock.ts";
+import { parseSiteLock } from "../../src/formats/site-lock.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { testCastle } from "../contract/infra-castle.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";

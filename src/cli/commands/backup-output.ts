@@ -6,7 +6,7 @@ import {
   STATE_NAMES,
 } from "../../cluster/backup/files/claims.ts";
 import { addRemark, describeConsistency } from "../../cluster/backup/files/consistency.ts";
-import type { BackupVolumes } from "../../cluster/backup/files/contents.ts";
+import type { BackupVolumes } from "../../formats/backup/contents.ts";
 import { describeSize, type StoredCopy } from "../../cluster/backup/files/copies.ts";
 import { describeDrill, type StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
 import { describeMissing, summarizeVolumes } from "../../cluster/backup/volumes/write-backup.ts";

@@ -16,7 +16,7 @@ import { createResult } from "../create-result.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { formatTable } from "../table.ts";
 import type { PublishPlan, Receipt } from "../../features/publish/documents.ts";
-import type { SiteBuild } from "../../features/publish/release.ts";
+import type { SiteBuild } from "../../formats/site-lock.ts";
 import type { PublishFlags, TargetFlags } from "./publish.ts";
 
 export const publish = createCommand(async (context, flags: PublishFlags, name?: string) => {

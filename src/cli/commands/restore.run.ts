@@ -1,6 +1,6 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { describeRestoredConsistency } from "../../cluster/backup/files/consistency.ts";
-import type { HeldVolume } from "../../cluster/backup/files/contents.ts";
+import type { HeldVolume } from "../../formats/backup/contents.ts";
 import { findEarlierCopy } from "../../features/restore/complete-backup.ts";
 import { formatEmptyClaims } from "../../features/restore/empty-claims.ts";
 import { type RestoreRequest, restoreConfig, runRestore } from "../../features/restore/run-restore.ts";

@@ -1,7 +1,7 @@
-import { z } from "zod";
 import { buildPolicy } from "../kubernetes/model/admission.ts";
 import type { KubernetesObject } from "../kubernetes/object.ts";
 import { SCOPE_ANNOTATION } from "../../formats/kubernetes-keys.ts";
+import type { Scope } from "../../formats/cluster/remediation-scope.ts";
 
 /*
  * helm-controller writes a failure to a HelmRelease's status before it remediates, and stops if that write is refused.
@@ -10,18 +10,6 @@ import { SCOPE_ANNOTATION } from "../../formats/kubernetes-keys.ts";
  */
 
 export const POLICY_NAME = "castle-helm-remediation";
-
-export const scopeShape = z.object({
-  /** When the last hold ended. Until then, the policy covers all releases. */
-  ended: z.iso.datetime().optional(),
-  /** Flux has yet to create the cluster's releases. */
-  isNewCluster: z.boolean(),
-  /** By NAMESPACE/NAME, the last revision that had succeeded, or 0. A release is covered until a later one succeeds. */
-  releases: z.record(z.string(), z.int()),
-});
-
-/** The releases that are not remediated. */
-export type Scope = z.infer<typeof scopeShape>;
 
 /** The time that applications get to start after the last hold. */
 const START_PERIOD_MS = 24 * 3_600_000;

@@ -20,14 +20,8 @@ import { PersistentVolumeClaims } from "../kubernetes/model/storage.ts";
 import { parseJson } from "../../support/json.ts";
 import { SCOPE_ANNOTATION } from "../../formats/kubernetes-keys.ts";
 import { findDeployer, HelmReleases, Kustomizations } from "./model.ts";
-import {
-  buildRemediationPolicy,
-  findDeadline,
-  POLICY_NAME,
-  type Scope,
-  SUCCEEDED,
-  scopeShape,
-} from "./remediation-policy.ts";
+import { buildRemediationPolicy, findDeadline, POLICY_NAME, SUCCEEDED } from "./remediation-policy.ts";
+import { type Scope, scopeShape } from "../../formats/cluster/remediation-scope.ts";
 import { requestReconcile } from "./request.ts";
 
 const actionShape = struct({

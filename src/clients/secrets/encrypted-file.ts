@@ -17,8 +17,8 @@ import {
   encryptVersion,
   getSecret,
   listChanged,
-  type Version,
 } from "./version.ts";
+import type { Version } from "../../formats/secrets/store-file.ts";
 
 export interface EncryptedFile {
   readonly path: string;

@@ -1,5 +1,6 @@
 import { Secret } from "../../support/secret.ts";
-import type { SecretName, SecretStore } from "./store.ts";
+import type { SecretName } from "../../formats/secrets/names.ts";
+import type { SecretStore } from "./store.ts";
 
 /** The keys that `castle rotate` has replaced, one on each line. They only open earlier data. */
 type FormerKeys = Extract<SecretName, "former-age-identities" | "former-sops-keys" | "former-volumes-keys">;

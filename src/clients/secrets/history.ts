@@ -1,15 +1,8 @@
 import type { Secret } from "../../support/secret.ts";
 import { decryptSaved, listSkippable } from "./lineage.ts";
-import {
-  addFormerIdentities,
-  hashShort,
-  identifyVersion,
-  isSameStore,
-  listBundles,
-  listRoots,
-  listTimes,
-  type Version,
-} from "./version.ts";
+import { addFormerIdentities, isSameStore, listBundles, listRoots } from "./version.ts";
+import { hashShort, identifyVersion, listTimes, type Version } from "../../formats/secrets/store-file.ts";
+import type { VersionFile } from "../../formats/secrets/history-name.ts";
 
 /*
  * A history has one file for each version of a store, in the store's own format. Files are never changed or deleted,
@@ -22,23 +15,6 @@ export interface History {
   list(): Promise<readonly string[]>;
   read(name: string): Promise<string | undefined>;
   write(name: string, armored: string): Promise<void>;
-}
-
-export interface VersionFile {
-  /** TIME-ORIGIN-BUNDLE-ID.age */
-  readonly name: string;
-  readonly at: string;
-  /** A hash of the hypervisor's name: a restored copy of a cluster has its secrets, but rotates them by itself. */
-  readonly origin: string;
-  /** A hash of its Talos secrets. */
-  readonly bundle: string;
-  readonly id: string;
-}
-
-export function nameVersion(version: Version, origin: string): string {
-  const time = listTimes(version).at(-1)?.replaceAll(":", "");
-  const bundle = hashShort(version.entries["talos-secrets"]?.value ?? "");
-  return `${time}-${hashShort(origin)}-${bundle}-${identifyVersion(version)}.age`;
 }
 
 /** Newest first. */

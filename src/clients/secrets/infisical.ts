@@ -15,7 +15,7 @@ import {
   unreadableError,
   unwrittenError,
 } from "./infisical-failure.ts";
-import { decodeValue, encodeValue, fitsInfisical } from "./infisical-value.ts";
+import { decodeValue, encodeValue, fitsInfisical } from "../../formats/secrets/infisical-value.ts";
 import { type SecretStore, assertSameCastle } from "./store.ts";
 import { z } from "zod";
 

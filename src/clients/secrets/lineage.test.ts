@@ -8,10 +8,11 @@ import { fetchSecrets } from "../../cluster/secrets/current-secrets.ts";
 import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { deriveRecipient } from "./age.ts";
 import { readVersions } from "./encrypted-file.ts";
-import { nameVersion } from "./history.ts";
+import { nameVersion } from "../../formats/secrets/history-name.ts";
 import { shortenLineage } from "./lineage.ts";
 import { mergeVersions } from "./merge.ts";
-import { changeVersion, EMPTY, encryptVersion, identifyVersion, type Version } from "./version.ts";
+import { changeVersion, EMPTY, encryptVersion } from "./version.ts";
+import { identifyVersion, type Version } from "../../formats/secrets/store-file.ts";
 
 beforeEach(createRoot);
 

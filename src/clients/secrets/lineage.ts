@@ -1,5 +1,6 @@
 import { mapValues } from "es-toolkit";
-import { decryptVersion, identifyVersion, joinIds, listRoots, type Version } from "./version.ts";
+import { decryptVersion, listRoots } from "./version.ts";
+import { identifyVersion, joinIds, type Version } from "../../formats/secrets/store-file.ts";
 import type { Secret } from "../../support/secret.ts";
 
 /*

@@ -1,7 +1,8 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { mergeVersions, splitConflict } from "./merge.ts";
-import { changeVersion, EMPTY, type Version } from "./version.ts";
+import { changeVersion, EMPTY } from "./version.ts";
+import type { Version } from "../../formats/secrets/store-file.ts";
 
 const change = (version: Version, values: Record<string, string>, time = 0) =>
   changeVersion(version, new Map(Object.entries(values)), new Date(time));

@@ -1,16 +1,14 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { completeLineage } from "./lineage.ts";
-import { FORMER_PREFIX } from "./store.ts";
+import { FORMER_PREFIX } from "../../formats/secrets/names.ts";
+import { createEntry, EMPTY, isSameCluster } from "./version.ts";
 import {
-  createEntry,
-  EMPTY,
   type Entry,
   identifyEntry,
   identifyVersion,
-  isSameCluster,
   joinIds,
   type Version,
-} from "./version.ts";
+} from "../../formats/secrets/store-file.ts";
 
 /** An entry that was changed in several places, each without knowing of the others. */
 export interface Conflict {

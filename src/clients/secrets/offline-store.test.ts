@@ -10,7 +10,7 @@ import { encryptedFileStore } from "./encrypted-file.ts";
 import { ageIdentity } from "./identity.ts";
 import { infisicalStore } from "./infisical.ts";
 import { offlineStore } from "./offline-store.ts";
-import { formerName } from "./store.ts";
+import { formerName } from "../../formats/secrets/names.ts";
 
 describe("a store whose server may be unreachable", () => {
   let folder = "";

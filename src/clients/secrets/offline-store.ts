@@ -1,14 +1,8 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { createLimiter } from "../../support/limiter.ts";
-import {
-  type KeptSecret,
-  type SecretName,
-  type SecretStore,
-  type SecretValues,
-  formerName,
-  readAllSecrets,
-} from "./store.ts";
+import { type KeptSecret, type SecretStore, type SecretValues, readAllSecrets } from "./store.ts";
+import { type SecretName, formerName } from "../../formats/secrets/names.ts";
 import type { FileStore } from "./encrypted-file.ts";
 import { isOutage } from "./infisical-failure.ts";
 import { resolvePending } from "./pending.ts";

@@ -1,6 +1,7 @@
 import { Secret } from "../../support/secret.ts";
 import { IRREPLACEABLE, LATEST_WINS, LISTS, nameCopy } from "./merge.ts";
-import { isSecretName, type SecretName, type SecretStore, type SecretValues } from "./store.ts";
+import { isSecretName, type SecretName } from "../../formats/secrets/names.ts";
+import type { SecretStore, SecretValues } from "./store.ts";
 
 type Stores = Readonly<Record<"remote" | "copy" | "waiting", SecretStore>>;
 

@@ -1,10 +1,9 @@
 import { Secret } from "../../support/secret.ts";
 import { deriveRecipient, findKeysFor } from "./age.ts";
 import { includesKey, joinKeys, splitKeys } from "./former-keys.ts";
-import { getSecret, type Version } from "./version.ts";
-
-/** The public age keys that backups and the history are encrypted for, one on each line. */
-export const RECIPIENTS = "backup-recipients";
+import { getSecret } from "./version.ts";
+import type { Version } from "../../formats/secrets/store-file.ts";
+import { RECIPIENTS } from "../../formats/secrets/names.ts";
 
 export function formatRecipients(recipients: readonly string[]): Secret {
   return new Secret([...new Set(recipients)].join("\n"));

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { createComputer, createRoot, FIRST, key, locate } from "../../../test/fixtures/checkouts.ts";
 import { castle } from "../../../test/fixtures/cli-context.ts";
 import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
-import { homeOf } from "../../cluster/infrastructure/home.ts";
+import { homeOf } from "../../formats/home/paths.ts";
 import { assertNoCaRotation } from "../../cluster/infrastructure/ca-rotation.ts";
 import { EMPTY_LEDGER, readLedger } from "../../cluster/infrastructure/ledger/ledger.ts";
 import { assertUpMayResume, markRestoreFinished } from "../../cluster/infrastructure/ledger/unfinished.ts";

@@ -1,10 +1,8 @@
 import type { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { parseJson } from "../../support/json.ts";
-import { PROGRESS_PREFIX, type SecretName, type SecretStore } from "./store.ts";
-
-/** Stores cannot delete, so this replaces a record that no longer applies, such as that of a finished operation. */
-export const FINISHED = "{}";
+import { type SecretName, FINISHED } from "../../formats/secrets/names.ts";
+import type { SecretStore } from "./store.ts";
 
 export const REPAIR_GUIDE = '"Repair an unreadable record" in docs/tasks/recover-secrets.md';
 
@@ -12,24 +10,6 @@ type Store = Pick<SecretStore, "get">;
 
 export interface ReadingRun {
   readonly store: Store;
-}
-
-/** An unreadable one stops commands, so `castle secrets rollback` can also clear it. */
-const REQUIRED_RECORDS: ReadonlySet<string> = new Set<SecretName>([
-  "backup-settings",
-  "backup-ssh",
-  "begun-restore",
-  "ca-rotation",
-  "external-volumes",
-  "gitops-credentials",
-  "gitops-read-token",
-  "handed-over-tags",
-  "machine-records",
-  "saved-claims",
-]);
-
-export function isRecordName(name: string): boolean {
-  return REQUIRED_RECORDS.has(name) || name.startsWith(PROGRESS_PREFIX);
 }
 
 /** An entry that contains JSON. Undefined: there is none, or it no longer applies. */

@@ -9,7 +9,7 @@ import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { Secret } from "../../support/secret.ts";
 import { findPredecessors, type InheritanceQuery } from "../machines/proxmox/inheritance/records.ts";
 import type { ProxmoxClient } from "../machines/proxmox/proxmox-client.ts";
-import type { SecretName } from "./store.ts";
+import type { SecretName } from "../../formats/secrets/names.ts";
 
 beforeEach(createRoot);
 

@@ -1,7 +1,8 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Castle } from "../../spec/castle.ts";
 import type { Secret } from "../../support/secret.ts";
-import type { SecretName, SecretStore } from "./store.ts";
+import type { SecretName } from "../../formats/secrets/names.ts";
+import type { SecretStore } from "./store.ts";
 
 export const MISSING_SECRETS_HINT =
   "castle up creates the cluster; if it exists already, run castle secrets recover";

@@ -1,63 +1,6 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { Secret } from "../../support/secret.ts";
-import { sha256 } from "../../support/sha256.ts";
-
-/**
- * The secrets that castle stores outside the machines, so that losing `.castle/` loses nothing. Certificates are named
- * by host, and pull credentials by site.
- */
-export type SecretName =
-  | (typeof SINGLE_NAMES)[number]
-  | `certificate-${string}`
-  /** An issuer's DNS provider credential or external account key. */
-  | `issuer-${string}`
-  /** The credentials for pulling a site's image. */
-  | `pull-${string}`
-  /** The user's value for ${NAME} and ${secret:NAME} in castle.yaml. */
-  | `value-${string}`
-  /** The cluster's identity before `rebuild --new-cluster-secrets`, by the start of a hash. */
-  | `${typeof FORMER_PREFIX}${string}`
-  /** The progress of `castle rotate`, by credential. Backups leave it out. */
-  | `${typeof PROGRESS_PREFIX}${string}`;
-
-export const FORMER_PREFIX = "former-talos-secrets-";
-
-export const PROGRESS_PREFIX = "begun-rotation-";
-const PREFIXES = ["certificate-", "issuer-", "pull-", "value-", FORMER_PREFIX, PROGRESS_PREFIX];
-
-const SINGLE_NAMES = [
-  "talos-secrets",
-  "talosconfig",
-  "kubeconfig",
-  "disk-key",
-  "volumes-key",
-  "gitops-credentials",
-  "gitops-read-token",
-  "sops-age-key",
-  "sops-own-keys",
-  "monitoring-webhook",
-  "begun-restore",
-  "handed-over",
-  "handed-over-tags",
-  "machine-records",
-  "backup-credentials",
-  "backup-settings",
-  "backup-recipients",
-  "backup-ssh",
-  "generation",
-  "external-volumes",
-  "saved-claims",
-  "literal-placeholders",
-  "ca-rotation",
-  "former-age-identities",
-  "former-sops-keys",
-  "former-volumes-keys",
-] as const;
-
-/** A store may also contain other secrets, from a newer castle or from the user. */
-export function isSecretName(name: string): name is SecretName {
-  return PREFIXES.some((start) => name.startsWith(start)) || SINGLE_NAMES.some((single) => single === name);
-}
+import { type SecretName, isSecretName, formerName } from "../../formats/secrets/names.ts";
 
 export type SecretValues = Readonly<Partial<Record<SecretName, Secret>>>;
 
@@ -117,12 +60,6 @@ export async function readAllSecrets(store: SecretStore): Promise<SecretValues> 
   const names = (await store.list()).map(({ name }) => name).filter(isSecretName);
   const values = await Promise.all(names.map(async (name) => [name, await store.get(name)] as const));
   return Object.fromEntries(values);
-}
-
-/** The name under which replaced Talos secrets are archived. */
-export function formerName(bundle: Secret): SecretName {
-  const hash = sha256(bundle.reveal());
-  return `${FORMER_PREFIX}${hash.slice(0, 12)}`;
 }
 
 /**

@@ -3,9 +3,9 @@ import { type Report, runStep } from "../../support/journal/step.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getLiterals, listVariables } from "../../spec/values.ts";
 import { Secret } from "../../support/secret.ts";
-import type { SecretName, SecretStore } from "./store.ts";
+import type { SecretName } from "../../formats/secrets/names.ts";
+import type { SecretStore } from "./store.ts";
 import { readReplaceableRecord } from "./record.ts";
-import type { Entry } from "./version.ts";
 
 export interface ValueRun {
   readonly castle: Castle;
@@ -46,15 +46,6 @@ export async function saveGivenSecret(run: ValueRun, name: SecretName, value: Se
     message: `An environment variable has replaced ${name} in ${run.store.description}`,
     hint: `to read the former value: castle secrets get ${copy} FILE`,
   });
-}
-
-/** For example, `A-former-20270102T030405678Z` for the value that `value-A` got at that time. */
-export function nameFormerValue(name: string, { kept }: Pick<Entry, "kept">): string {
-  return `${name.replace(/^value-/, "")}-former-${kept.replaceAll(/[-:.]/g, "")}`;
-}
-
-export function isFormerValue(name: string): boolean {
-  return /-former-\d{8}T\d+Z(-\d+)?$/.test(name);
 }
 
 /** @returns the name under which `castle secrets get` reads the replaced value, if there was one */

@@ -1,68 +1,26 @@
 import { randomBytes } from "node:crypto";
-import { z } from "zod";
 import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
-import { sha256 } from "../../support/sha256.ts";
 import { tryCall } from "../../support/try-call.ts";
 import { decryptAge, encryptAge } from "./age.ts";
 import { joinKeys, splitKeys } from "./former-keys.ts";
-import { FORMER_PREFIX } from "./store.ts";
-
-export interface Entry {
-  readonly value: string;
-  /** When it was written, ISO 8601. It is later than that of the values before it, whatever the clock says. */
-  readonly kept: string;
-  /** The IDs of this value and of all that it has replaced. */
-  readonly lineage: readonly string[];
-  /** A release that records no lineage has written it, so it may have replaced more. */
-  readonly isUntracked?: boolean;
-}
-
-/** The content of a secret store at one time. Like a commit, it knows what it was made from. */
-export interface Version {
-  readonly entries: Readonly<Record<string, Entry>>;
-  /** The IDs of all versions that it includes. */
-  readonly ancestors: readonly string[];
-  /** Its ID in a history, if that is not the hash of its content. */
-  readonly id?: string;
-}
+import { FORMER_PREFIX } from "../../formats/secrets/names.ts";
+import {
+  type Entry,
+  type Version,
+  LINEAGE,
+  fileShape,
+  lineageShape,
+  joinIds,
+  identifyEntry,
+  identifyVersion,
+  listTimes,
+} from "../../formats/secrets/store-file.ts";
 
 export const EMPTY: Version = { entries: {}, ancestors: [] };
 
-/** An entry like the others in the file, because every release reads and keeps unknown entries, but no other field. */
-const LINEAGE = "lineage";
-
 /** Starts the first ancestor of a store, which all its copies have. */
 const ROOT = "root-";
-
-const fileShape = z.record(z.string(), z.strictObject({ value: z.string(), kept: z.iso.datetime() }));
-const lineageShape = z.object({
-  ancestors: z.array(z.string()),
-  entries: z.record(z.string(), z.array(z.string())),
-});
-
-export function hashShort(text: string): string {
-  return sha256(text).slice(0, 12);
-}
-
-export function sortUnique(items: readonly string[]): readonly string[] {
-  return [...new Set(items)].toSorted();
-}
-
-/** Each ID once, at its last position, so that the latest IDs stay at the end. */
-export function joinIds(ids: readonly string[]): readonly string[] {
-  return [...new Set(ids.toReversed())].toReversed();
-}
-
-export function identifyEntry({ value, kept }: Pick<Entry, "value" | "kept">): string {
-  return hashShort(`${kept}${value}`);
-}
-
-export function identifyVersion({ entries, ancestors, id }: Version): string {
-  if (id !== undefined) return id;
-  const ids = Object.entries(entries).map(([name, entry]) => `${name}=${identifyEntry(entry)}`);
-  return hashShort(sortUnique([...ids, ...ancestors]).join());
-}
 
 /** @param time milliseconds since 1970 */
 export function createEntry(value: string, replaced: readonly Entry[], time = 0): Entry {
@@ -78,11 +36,6 @@ export function changeVersion(version: Version, values: ReadonlyMap<string, stri
   // IDs are public. The random start keeps them from confirming a guessed password.
   const parent = version === EMPTY ? `${ROOT}${randomBytes(16).toString("hex")}` : identifyVersion(version);
   return { entries, ancestors: [...version.ancestors, parent] };
-}
-
-/** When its entries were written, oldest first. */
-export function listTimes({ entries }: Version): readonly string[] {
-  return sortUnique(Object.values(entries).map(({ kept }) => kept));
 }
 
 /** The entries that `before` lacks, or has with another value. */

@@ -6,16 +6,7 @@ import type { MachinePatch } from "../../spec/castle.ts";
 import { getAt, getList, omitAt, setAt } from "../../spec/config-tree.ts";
 import { Secret } from "../../support/secret.ts";
 import { decodePem, formatDocuments, splitDocuments } from "./config-text.ts";
-
-/** The CAs that can be rotated. */
-export const AUTHORITY_NAMES = ["talos", "kubernetes"] as const;
-export type AuthorityName = (typeof AUTHORITY_NAMES)[number];
-
-/** In PEM. */
-export interface Authority {
-  readonly certificate: string;
-  readonly key: Secret;
-}
+import { AUTHORITY_NAMES, type AuthorityName, type Authority } from "../../formats/secrets/ca-rotation.ts";
 
 const BUNDLE_KEYS = { talos: "os", kubernetes: "k8s", etcd: "etcd" } as const;
 export const AUTHORITY_TITLES = { talos: "Talos", kubernetes: "Kubernetes", etcd: "etcd" } as const;

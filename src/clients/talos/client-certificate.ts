@@ -2,7 +2,7 @@ import { X509Certificate, generateKeyPairSync } from "node:crypto";
 import { locateFields, parsePrivateKey } from "../../support/der.ts";
 import { Secret } from "../../support/secret.ts";
 import { encodeName, signCertificate } from "../../support/sign-certificate.ts";
-import type { Authority } from "./authorities.ts";
+import type { Authority } from "../../formats/secrets/ca-rotation.ts";
 import type { Credentials } from "./talosconfig.ts";
 
 export interface ClientIdentity {

@@ -7,6 +7,7 @@ import { sha256 } from "../../support/sha256.ts";
 import { inheritImage, joinArgs } from "./inherited-image.ts";
 import { META_NETWORK_KEY } from "./meta-network.ts";
 import type { LiveImage } from "./read-image.ts";
+import { IMAGE_FORMAT } from "../../formats/proxmox/image-name.ts";
 
 export const TALOS_FACTORY = "https://factory.talos.dev";
 
@@ -162,9 +163,6 @@ export function digestSchematics(castle: Castle): string {
   });
   return others.length === 0 ? common : sha256([common, ...others.sort()].join());
 }
-
-/** Proxmox infers the format from the file extension, and does not decompress imports. */
-export const IMAGE_FORMAT = "qcow2";
 
 export interface FactoryImage {
   /** 12 hexadecimal digits that differ for each schematic, and with secure boot. */

@@ -1,9 +1,10 @@
 import { readFile } from "node:fs/promises";
 import { beforeEach, expect, it } from "vitest";
 import { createComputer, createRoot, NAS } from "../../../test/fixtures/checkouts.ts";
-import { backupFileName } from "./files/file-name.ts";
-import type { Origin } from "./files/origin.ts";
-import { formatSidecars, writeProof } from "./files/stored-backups.ts";
+import { backupFileName } from "../../formats/backup/file-name.ts";
+import type { Origin } from "../../formats/backup/origin.ts";
+import { formatSidecars } from "../../formats/backup/sidecars.ts";
+import { writeProof } from "./files/stored-backups.ts";
 import { findBackup, listWithinTimeout, summarizeBackups } from "./find-backups.ts";
 import { openBackupStorage } from "./open-storage.ts";
 

@@ -16,18 +16,12 @@ import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
 import { assertAccepted, locateFolder } from "./location/folder.ts";
 import type { CastleContext, HostContext } from "../context/context.ts";
 import { loadUserIdentity, openSecretStore } from "../secrets/secret-store.ts";
-import {
-  describeOrigin,
-  isSelectable,
-  measureDistance,
-  nameHypervisor,
-  sortByOrigin,
-  type Reader,
-} from "./files/origin.ts";
+import { describeOrigin, isSelectable, measureDistance, sortByOrigin, type Reader } from "./files/origin.ts";
+import { nameHypervisor } from "../../formats/backup/origin.ts";
 import { putMisdatedLast, selectOrdered, sortByDate } from "./files/order.ts";
 import type { ClaimState } from "../volumes/documents.ts";
 import { LOOK_DEADLINE_MS, openBackupStorage, openStorageAt } from "./open-storage.ts";
-import type { BackupContents } from "./files/contents.ts";
+import type { BackupContents } from "../../formats/backup/contents.ts";
 
 export interface BackupLocation {
   readonly storage: BackupStorage;

@@ -1,5 +1,5 @@
 import { readReplaceableRecord } from "../../clients/secrets/record.ts";
-import { type SshKeys, sshKeysShape } from "../../clients/storage/sftp/keys.ts";
+import { type SshKeys, sshKeysShape } from "../../formats/secrets/backup-access.ts";
 import type { BackupStorage } from "../../clients/storage/storage.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import type { CastleContext, HostContext } from "../context/context.ts";

@@ -22,7 +22,7 @@ import { trySuccessors } from "./successors.ts";
 import { saveLiteralsBeforeLoss } from "./values.ts";
 import { CONFIGURING, openVersionGuard } from "./version-guard.ts";
 import { recordStop, recordVolumes, recordWipe } from "../backup/loss/volume-record.ts";
-import type { ScheduleAccess } from "../backup/location/access.ts";
+import type { ScheduleAccess } from "../../formats/secrets/backup-access.ts";
 import type { Secret } from "../../support/secret.ts";
 
 type Agreed<P> = Reviewed<P> & PreparedChange & { readonly ask: Agreement };

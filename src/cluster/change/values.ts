@@ -3,7 +3,7 @@ import { openSecretStore } from "../secrets/secret-store.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { type Effect, type ShownPlan, hasEffect, isDestructive } from "../infrastructure/effects.ts";
-import type { SecretName } from "../../clients/secrets/store.ts";
+import type { SecretName } from "../../formats/secrets/names.ts";
 import { saveLiterals } from "../../clients/secrets/values.ts";
 import { describeValues, getLiterals, hasAssumedTemplates, listVariables } from "../../spec/values.ts";
 

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { homeOf } from "../infrastructure/home.ts";
+import { homeOf } from "../../formats/home/paths.ts";
 import { planShiftEdit } from "../node/spec-edit.ts";
 import { parseSpec } from "../../spec/parse.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";

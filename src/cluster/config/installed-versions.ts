@@ -1,8 +1,8 @@
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { Manifest } from "../backup/files/contents.ts";
+import type { Manifest } from "../../formats/backup/contents.ts";
 import { describeRequiredKernel, hostKernel, selectLabVersions } from "../../lab/host-kernel.ts";
-import { type CastleHome, homeOf } from "../infrastructure/home.ts";
+import { type CastleHome, homeOf } from "../../formats/home/paths.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { listContainers } from "../../spec/driver.ts";
 import type { Spec } from "../../spec/schema.ts";

@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { join, relative, resolve } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { homeOf } from "../infrastructure/home.ts";
+import { homeOf } from "../../formats/home/paths.ts";
 import type { Castle, UserPatch } from "../../spec/castle.ts";
 import { readDocument } from "../../spec/document.ts";
 import { formatProblems } from "../../spec/problem-text.ts";

@@ -4,7 +4,7 @@ import { dirname, join, resolve } from "node:path";
 import type { Report } from "../../support/journal/step.ts";
 import { type LabFolders, labFolders } from "../../lab/folders.ts";
 import type { ShownPlan } from "../infrastructure/effects.ts";
-import type { SshKeys } from "../../clients/storage/sftp/keys.ts";
+import type { SshKeys } from "../../formats/secrets/backup-access.ts";
 import type { SecretStore } from "../../clients/secrets/store.ts";
 import type { Castle } from "../../spec/castle.ts";
 import type { Secret } from "../../support/secret.ts";

@@ -1,5 +1,5 @@
 import { findLab } from "../../lab/daemon/launch.ts";
-import { homeOf } from "../infrastructure/home.ts";
+import { homeOf } from "../../formats/home/paths.ts";
 import type { Infrastructure } from "../infrastructure/infrastructure.ts";
 import { createLabInfrastructure } from "../infrastructure/lab.ts";
 import { readProxmoxToken } from "../../clients/machines/providers.ts";

@@ -3,7 +3,7 @@ import { parse } from "yaml";
 import { z } from "zod";
 import { readSettings } from "../../lab/daemon/settings.ts";
 import { parseUpstreamRules } from "../../lab/uplink/rules.ts";
-import type { UplinkSettings } from "../../lab/uplink/settings.ts";
+import type { UplinkSettings } from "../../formats/lab-settings.ts";
 import type { Castle } from "../../spec/castle.ts";
 import type { LabHypervisor } from "../../spec/hypervisor.ts";
 import { exists } from "../../support/exists.ts";

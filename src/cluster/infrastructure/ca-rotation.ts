@@ -1,56 +1,26 @@
-import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { readRecord, unreadableRecordError } from "../../clients/secrets/record.ts";
 import { Secret } from "../../support/secret.ts";
 import {
   type Authority,
-  AUTHORITY_NAMES,
-  AUTHORITY_TITLES,
   type AuthorityName,
-  listTrusted,
-  outdatedError,
-  setTrust,
-} from "../../clients/talos/authorities.ts";
+  PHASES,
+  caRotationShape,
+  type CaRotation,
+} from "../../formats/secrets/ca-rotation.ts";
+import { AUTHORITY_TITLES, listTrusted, outdatedError, setTrust } from "../../clients/talos/authorities.ts";
 import { issueCredentials } from "../../clients/talos/client-certificate.ts";
 import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
 import type { Credentials } from "../../clients/talos/talosconfig.ts";
 import type { CastleRun } from "./castle-run.ts";
 
-/** Every node completes a phase before the next one is recorded, so a node is at most one phase behind. */
-export const PHASES = ["trust", "issue", "drop"] as const;
-export type Phase = (typeof PHASES)[number];
-
-const authorityShape = z.object({
-  certificate: z.string(),
-  key: z.string().transform((key) => new Secret(key)),
-});
-const rotationShape = z.object({
-  /** The Talos cluster ID. */
-  cluster: z.string(),
-  name: z.enum(AUTHORITY_NAMES),
-  phase: z.enum(PHASES),
-  old: authorityShape,
-  next: authorityShape,
-});
-
-/** An unfinished `castle rotate talos-ca` or `kubernetes-ca`, as the secret store records it. */
-export type CaRotation = Readonly<z.infer<typeof rotationShape>>;
-
 /** @throws CastleError lifecycle/unfinished if the record cannot be read */
 export async function readCaRotation({ store }: Pick<CastleRun, "store">): Promise<CaRotation | undefined> {
-  const data = await readRecord(store, "ca-rotation", rotationShape);
+  const data = await readRecord(store, "ca-rotation", caRotationShape);
   if (data === "unreadable") throw unreadableRecordError("ca-rotation", "the rotation of a CA");
   const bundle = data && (await store.get("talos-secrets"));
   // `rebuild --new-cluster-secrets` abandons a rotation.
   return bundle !== undefined && clusterIdentity(bundle).id === data?.cluster ? data : undefined;
-}
-
-const reveal = ({ certificate, key }: Authority) => ({ certificate, key: key.reveal() });
-
-/** The record for the secret store. Stores cannot delete, so a finished rotation leaves an empty one. */
-export function formatCaRotation(rotation: CaRotation | undefined): Secret {
-  const record = rotation && { ...rotation, old: reveal(rotation.old), next: reveal(rotation.next) };
-  return new Secret(JSON.stringify(record ?? {}));
 }
 
 /** @throws CastleError lifecycle/unfinished */

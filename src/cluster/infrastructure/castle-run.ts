@@ -3,7 +3,7 @@ import type { MachineRun } from "../../clients/machines/provider.ts";
 import type { SecretStore } from "../../clients/secrets/store.ts";
 import type { Castle } from "../../spec/castle.ts";
 import type { Effect } from "./effects.ts";
-import type { CastleHome } from "./home.ts";
+import type { CastleHome } from "../../formats/home/paths.ts";
 import type { Infrastructure } from "./infrastructure.ts";
 import type { Talosctl } from "../../clients/talos/talosctl.ts";
 

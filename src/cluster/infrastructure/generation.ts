@@ -1,24 +1,12 @@
-import { z } from "zod";
-import { FORMER_PREFIX, isSecretName, type SecretStore } from "../../clients/secrets/store.ts";
-import { hashShort } from "../../clients/secrets/version.ts";
+import { FORMER_PREFIX, isSecretName } from "../../formats/secrets/names.ts";
+import type { SecretStore } from "../../clients/secrets/store.ts";
+import { hashShort } from "../../formats/secrets/store-file.ts";
 import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
 import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
 import type { CastleRun } from "./castle-run.ts";
 import { getShare, type MachineSources } from "./providers.ts";
-
-/*
- * Each step of a rotation raises the store's generation, and records it on the hypervisor. There, it can be read without
- * the cluster's credentials, while the nodes are off, and after they were deleted.
- */
-
-const recordShape = z.object({
-  generation: z.int(),
-  authority: z.int(),
-  command: z.string(),
-  at: z.string(),
-  clusters: z.array(z.string()),
-});
+import { rotationNoteShape } from "../../formats/proxmox/rotation-note.ts";
 
 type GenerationRun = MachineSources & Pick<CastleRun, "store" | "now">;
 type Store = Pick<SecretStore, "get">;
@@ -51,7 +39,7 @@ export interface LastRotation {
 export async function readLastRotation(
   run: MachineSources & { readonly store: Store },
 ): Promise<LastRotation | undefined> {
-  const { data } = recordShape.safeParse(parseJson((await (await openNote(run))?.read()) ?? ""));
+  const { data } = rotationNoteShape.safeParse(parseJson((await (await openNote(run))?.read()) ?? ""));
   const bundle = data && (await run.store.get("talos-secrets"));
   return bundle !== undefined && data?.clusters.includes(hashCluster(bundle)) === true ? data : undefined;
 }

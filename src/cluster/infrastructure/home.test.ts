@@ -2,7 +2,8 @@ import { mkdir, mkdtemp, readFile, readdir, readlink, rm, writeFile } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { type CastleHome, castleHome, withScratchHome } from "./home.ts";
+import type { CastleHome } from "../../formats/home/paths.ts";
+import { castleHome, withScratchHome } from "./home.ts";
 
 let folder = "";
 let home: CastleHome;

@@ -12,7 +12,7 @@ import { dial } from "../../support/dial.ts";
 import { connectFirst } from "../../support/connect-first.ts";
 import type { Endpoint } from "../../clients/talos/client.ts";
 import { PROXMOX_ENVIRONMENT } from "../../clients/talos/node-environment.ts";
-import type { CastleHome } from "./home.ts";
+import type { CastleHome } from "../../formats/home/paths.ts";
 import { type Infrastructure, repositoryFromSpec } from "./infrastructure.ts";
 import { findHolder, isOnLocalNetwork, probeAddresses, listNetworkCards } from "./arp-probe.ts";
 

@@ -15,11 +15,11 @@ import type { CastleRun } from "../infrastructure/castle-run.ts";
 import {
   applyPhase,
   assertNoCaRotation,
-  type CaRotation,
   isInPhase,
   issuePhaseAdmin,
   readCaRotation,
 } from "../infrastructure/ca-rotation.ts";
+import type { CaRotation } from "../../formats/secrets/ca-rotation.ts";
 import { readRunningConfigs } from "./preconditions.ts";
 
 /** The cluster's identity: the configurations of its nodes, and castle's own credentials for them. */

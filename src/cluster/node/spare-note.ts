@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { z } from "zod";
 import { tryReadJson } from "../../support/json.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
-import type { CastleHome } from "../infrastructure/home.ts";
+import type { CastleHome } from "../../formats/home/paths.ts";
 import type { SpecEdit } from "./spec-edit.ts";
 
 const noteShape = z.object({

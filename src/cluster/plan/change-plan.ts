@@ -3,8 +3,8 @@ import type { Machine } from "../../clients/machines/provider.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import type { VolumeList } from "../volumes/locations.ts";
 import type { Effect, SavedVolume } from "../infrastructure/effects.ts";
-import type { UnfinishedOperation } from "../infrastructure/ledger/ledger.ts";
-import type { InterruptedRestore } from "../infrastructure/ledger/unfinished.ts";
+import type { UnfinishedOperation } from "../../formats/home/ledger.ts";
+import type { InterruptedRestore } from "../../formats/secrets/begun-restore.ts";
 
 /** What a command will do. A command extends it with what its `apply` and its output need. */
 export interface ChangePlan {

@@ -1,4 +1,3 @@
-import { z } from "zod";
 import { ownSecret } from "../../clients/kubernetes/castle-secrets.ts";
 import type { KubernetesObject } from "../../clients/kubernetes/object.ts";
 import { buildCiliumValues } from "../../manifests/platform/cilium-values.ts";
@@ -20,6 +19,7 @@ import { isMonitored } from "../../spec/monitoring.ts";
 import { GIT_SECRET, type GitAccess } from "./gitops/git-access.ts";
 import { buildSopsSecret, type KeysRun, saveClusterKeys } from "./sops-secret.ts";
 import { readReplaceableRecord } from "../../clients/secrets/record.ts";
+import { pullCredentialsShape } from "../../formats/secrets/pull-credentials.ts";
 
 /** The Secrets that Flux needs before it reads the repository. Their keys are in the secret store. */
 export async function buildFluxSecrets(
@@ -38,8 +38,6 @@ export function buildCiliumSecrets({ castle }: Pick<CastleRun, "castle">): reado
   if (castle.network.cilium?.encrypted !== true) return [];
   return [ownSecret(CILIUM_VALUES_SECRET, { "values.yaml": JSON.stringify(buildCiliumValues(castle)) })];
 }
-
-const savedShape = z.object({ scope: z.string(), username: z.string(), password: z.string() });
 
 /** Saves the credentials for a site's image, so that `castle up` can redeploy the site without its author's login. */
 export async function savePullLogin(
@@ -83,7 +81,7 @@ export async function restorePullSecrets(
 }
 
 async function readPullLogin(store: SecretStore, site: string): Promise<PullLogin | undefined> {
-  const found = await readReplaceableRecord(store, `pull-${site}`, savedShape);
+  const found = await readReplaceableRecord(store, `pull-${site}`, pullCredentialsShape);
   return found === undefined ? undefined : { ...found, password: new Secret(found.password) };
 }
 

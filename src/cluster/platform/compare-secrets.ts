@@ -5,7 +5,7 @@ import { SITE_CERTIFICATE, siteNamespace } from "../../manifests/platform/site-n
 import { SOPS_SECRET } from "../../manifests/platform/flux-sync.ts";
 import { OWN_KEYS, readOwnKeys } from "../../clients/secrets/own-keys.ts";
 import { SOPS_KEY } from "../../clients/secrets/sops.ts";
-import type { SecretName } from "../../clients/secrets/store.ts";
+import type { SecretName } from "../../formats/secrets/names.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { parseSavedCertificate, readClusterCertificate } from "./certificates/certificate.ts";

@@ -1,7 +1,8 @@
 import { access, constants } from "node:fs/promises";
 import { dirname, relative, sep } from "node:path";
-import { type History, listVersionFiles, nameVersion } from "../../clients/secrets/history.ts";
-import type { Version } from "../../clients/secrets/version.ts";
+import { type History, listVersionFiles } from "../../clients/secrets/history.ts";
+import { nameVersion } from "../../formats/secrets/history-name.ts";
+import type { Version } from "../../formats/secrets/store-file.ts";
 import { isCi } from "../../support/ci.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { exists } from "../../support/exists.ts";

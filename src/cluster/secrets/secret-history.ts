@@ -1,27 +1,17 @@
-import { isLab, nameHypervisor } from "../backup/files/origin.ts";
+import { isLab, nameHypervisor } from "../../formats/backup/origin.ts";
 import { createFolderStorage } from "../../clients/storage/folder.ts";
 import type { BackupStorage } from "../../clients/storage/storage.ts";
-import { sshKeysShape } from "../../clients/storage/sftp/keys.ts";
+import { sshKeysShape } from "../../formats/secrets/backup-access.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import type { FileHistory } from "../../clients/secrets/encrypted-file.ts";
-import {
-  findUnknownVersions,
-  type History,
-  nameVersion,
-  type Search,
-} from "../../clients/secrets/history.ts";
+import { findUnknownVersions, type History, type Search } from "../../clients/secrets/history.ts";
+import { nameVersion } from "../../formats/secrets/history-name.ts";
 import { shortenLineage } from "../../clients/secrets/lineage.ts";
 import { listReaders } from "../../clients/secrets/recipients.ts";
 import { readAllSecrets, type SecretStore } from "../../clients/secrets/store.ts";
-import {
-  createEntry,
-  EMPTY,
-  encryptVersion,
-  getSecret,
-  listBundles,
-  type Version,
-} from "../../clients/secrets/version.ts";
+import { createEntry, EMPTY, encryptVersion, getSecret, listBundles } from "../../clients/secrets/version.ts";
+import type { Version } from "../../formats/secrets/store-file.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { exists } from "../../support/exists.ts";

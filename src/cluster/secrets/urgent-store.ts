@@ -1,8 +1,9 @@
 import { readFile } from "node:fs/promises";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { isFailure } from "../../support/errors/failure.ts";
-import { homeOf } from "../infrastructure/home.ts";
-import type { SecretName, SecretStore } from "../../clients/secrets/store.ts";
+import { homeOf } from "../../formats/home/paths.ts";
+import type { SecretName } from "../../formats/secrets/names.ts";
+import type { SecretStore } from "../../clients/secrets/store.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { interruptible } from "../../support/interruptible.ts";
 import { Secret } from "../../support/secret.ts";

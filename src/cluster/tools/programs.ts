@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import { locateTerraform, type TerraformProgram } from "../../clients/machines/terraform-program.ts";
-import type { CastleHome } from "../infrastructure/home.ts";
+import type { CastleHome } from "../../formats/home/paths.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { minorOf } from "../../spec/versions.ts";
 import { run } from "../../support/run.ts";

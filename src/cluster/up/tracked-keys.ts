@@ -1,7 +1,7 @@
 import { basename, dirname } from "node:path";
 import type { CastleContext } from "../context/context.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
-import { homeOf } from "../infrastructure/home.ts";
+import { homeOf } from "../../formats/home/paths.ts";
 import { run } from "../../support/run.ts";
 
 /** A .gitignore does not affect files that are already tracked. */

@@ -1,11 +1,11 @@
-import { z } from "zod";
 import { Namespaces } from "../../clients/kubernetes/model/core.ts";
 import { Services } from "../../clients/kubernetes/model/network.ts";
 import { type Api, get, list } from "../../clients/kubernetes/model/read.ts";
-import { PersistentVolumes, volumeSpecShape } from "../../clients/kubernetes/model/storage.ts";
+import { PersistentVolumes } from "../../clients/kubernetes/model/storage.ts";
 import { getAt } from "../../spec/config-tree.ts";
 import { STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
 import { EXTERNAL_ANNOTATION } from "../../formats/kubernetes-keys.ts";
+import { volumeShape, type VolumeObject } from "../../formats/secrets/external-volumes.ts";
 
 export const PROXMOX_DRIVER = "csi.proxmox.sinextra.dev";
 
@@ -22,15 +22,6 @@ const EXTERNAL_DRIVERS: ReadonlySet<string> = new Set([
 
 /** democratic-csi's name is the owner's choice. These values of its `node_attach_driver` connect to a server. */
 const NETWORK_ATTACHMENTS: ReadonlySet<string> = new Set(["nfs", "smb", "lustre", "iscsi", "nvmeof"]);
-
-const stringsShape = z.record(z.string(), z.string()).optional();
-/** Keeps the whole spec, and the metadata that is valid in another cluster. */
-export const volumeShape = z.object({
-  metadata: z.object({ name: z.string(), labels: stringsShape, annotations: stringsShape }),
-  spec: volumeSpecShape,
-  status: z.object({ phase: z.string().optional() }).optional(),
-});
-export type VolumeObject = z.infer<typeof volumeShape>;
 
 /** A PersistentVolume that is not on castle's data disks. */
 export interface ForeignVolume {

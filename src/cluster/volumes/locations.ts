@@ -1,38 +1,14 @@
 import { posix } from "node:path";
-import { z } from "zod";
 import { type Node, Nodes } from "../../clients/kubernetes/model/core.ts";
 import { type Pod, Pods } from "../../clients/kubernetes/model/pod.ts";
 import { type Api, list } from "../../clients/kubernetes/model/read.ts";
 import { listAffinityTerms, matchesAffinity } from "../../clients/kubernetes/model/storage.ts";
-import {
-  type ForeignVolume,
-  findFolder,
-  isOnDataDisk,
-  listAllVolumes,
-  selectExternal,
-  type VolumeObject,
-} from "./foreign.ts";
+import { type ForeignVolume, findFolder, isOnDataDisk, listAllVolumes, selectExternal } from "./foreign.ts";
+import type { VolumeObject } from "../../formats/secrets/external-volumes.ts";
 import { isKnownToHaveData, listReplicas } from "./longhorn-replicas.ts";
 import { HOSTNAME } from "./persistent-volumes.ts";
 import { isWiped } from "./wiped-volumes.ts";
-
-export const locatedVolumeShape = z.object({
-  /** NAMESPACE/NAME, or "unclaimed". */
-  claim: z.string(),
-  /** The name of the PersistentVolume. */
-  volume: z.string().optional(),
-  storageClass: z.string().optional(),
-  /** Its class created it. Static volumes of one class can be of any kind. */
-  isProvisioned: z.boolean().optional(),
-  place: z.enum(["nodes", "data-disk", "external"]),
-  /** The folder on its node, for a `local` or `hostPath` volume. */
-  path: z.string().optional(),
-  /** Data is lost with all nodes of any one of these groups. Undefined: any node may have the only copy. */
-  copies: z.array(z.array(z.string())).optional(),
-  /** The Nodes whose labels `copies` was selected from. Any other machine may have the only copy. */
-  comparedNodes: z.array(z.string()).optional(),
-});
-export type LocatedVolume = z.infer<typeof locatedVolumeShape>;
+import type { LocatedVolume } from "../../formats/home/volume-record.ts";
 
 /** The volumes of a cluster at an earlier time. */
 export interface VolumeList {

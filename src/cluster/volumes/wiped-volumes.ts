@@ -3,7 +3,7 @@ import type { Api } from "../../clients/kubernetes/model/read.ts";
 import { PersistentVolumes } from "../../clients/kubernetes/model/storage.ts";
 import { patchObject } from "../../clients/kubernetes/model/write.ts";
 import { WIPED_ANNOTATION } from "../../formats/kubernetes-keys.ts";
-import type { VolumeObject } from "./foreign.ts";
+import type { VolumeObject } from "../../formats/secrets/external-volumes.ts";
 
 export async function markWiped(
   api: Api,

@@ -1,14 +1,10 @@
-import { z } from "zod";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { isHandedOver } from "../../cluster/infrastructure/adopted-machines.ts";
 import { askProviders } from "../../cluster/infrastructure/providers.ts";
 import type { MachineMark } from "../../clients/machines/provider.ts";
 import { Secret } from "../../support/secret.ts";
 import { readIntactRecord } from "../../clients/secrets/record.ts";
-
-const marksShape = z.array(
-  z.object({ name: z.string(), vmid: z.int(), mac: z.string(), tags: z.array(z.string()) }),
-);
+import { marksShape } from "../../formats/secrets/handed-over-tags.ts";
 
 /** The tags that `castle leave` has removed. They say which machines castle created, and which devices it manages. */
 export async function readSavedMarks(run: Pick<CastleRun, "store">): Promise<readonly MachineMark[]> {

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import { alertCastle, SCHEDULE } from "../../../test/fixtures/alert-spec.ts";
 import { StubApi } from "../../../test/fixtures/stub-api.ts";
-import { FILES } from "../../cluster/backup/schedule/settings.ts";
+import { SCHEDULE_FILES } from "../../formats/backup/schedule.ts";
 import { testJobReceivers } from "./test-job-receivers.ts";
 
 const RECEIVERS = [
@@ -26,7 +26,7 @@ async function test(receivers: readonly object[] | undefined) {
   const stub = await StubApi.open((method, path, body) => {
     if (method === "POST") created.push(body);
     if (path.includes("/secrets/"))
-      return { body: { metadata, data: { [FILES.settings]: btoa(JSON.stringify(settings)) } } };
+      return { body: { metadata, data: { [SCHEDULE_FILES.settings]: btoa(JSON.stringify(settings)) } } };
     if (path.includes("/cronjobs/")) return { body: { spec: { jobTemplate: { spec: { template } } } } };
     return { status: method === "POST" ? 201 : 200, body: { ...template, status } };
   });

@@ -2,7 +2,7 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import { refusal, StubApi } from "../../../test/fixtures/stub-api.ts";
 import { fortress } from "../../../test/fixtures/talos/castle.ts";
 import { Secret } from "../../support/secret.ts";
-import { FILES } from "../../cluster/backup/schedule/settings.ts";
+import { SCHEDULE_FILES } from "../../formats/backup/schedule.ts";
 import { testScheduledPing } from "./test-ping.ts";
 
 const settings = {
@@ -26,7 +26,7 @@ async function testPing(url: string) {
   const stub = await StubApi.open((method, path) => {
     if (method === "DELETE") return refusal(403, "denied by a policy");
     if (path.includes("/secrets/"))
-      return { body: { metadata, data: { [FILES.settings]: btoa(JSON.stringify(settings)) } } };
+      return { body: { metadata, data: { [SCHEDULE_FILES.settings]: btoa(JSON.stringify(settings)) } } };
     if (path.includes("/cronjobs/")) return { body: { spec: { jobTemplate: { spec: { template } } } } };
     return { status: method === "POST" ? 201 : 200, body: { ...template, status } };
   });

@@ -5,7 +5,7 @@ import { Secrets } from "../../clients/kubernetes/model/core.ts";
 import { hasFinished, listContainerStatuses, type Pod } from "../../clients/kubernetes/model/pod.ts";
 import { find } from "../../clients/kubernetes/model/read.ts";
 import { SCHEDULE_SECRET } from "../../cluster/backup/take/protection.ts";
-import { FILES, type ScheduleSettings, settingsShape } from "../../cluster/backup/schedule/settings.ts";
+import { SCHEDULE_FILES, type ScheduleSettings, settingsShape } from "../../formats/backup/schedule.ts";
 import { runSchedulePod } from "../../cluster/backup/schedule/test-pod.ts";
 import { STORAGE_NAMESPACE } from "../../manifests/platform/storage/layout.ts";
 import { parseJson } from "../../support/json.ts";
@@ -31,7 +31,8 @@ export async function runTestPod<Outcome>(
   { argument, isCurrent, shape }: PodTest<Outcome>,
 ): Promise<PodResult<Outcome>> {
   const { signal, timeout } = run;
-  const settings = (await find(api, Secrets, { ...SCHEDULE_SECRET, signal }))?.data[FILES.settings] ?? "";
+  const settings =
+    (await find(api, Secrets, { ...SCHEDULE_SECRET, signal }))?.data[SCHEDULE_FILES.settings] ?? "";
   const installed = settingsShape.safeParse(parseJson(Buffer.from(settings, "base64").toString())).data;
   const pod = installed && isCurrent(installed) ? await runSchedulePod(run, api, argument) : undefined;
   if (pod === undefined) return describeMismatch(argument);

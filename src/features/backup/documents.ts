@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { claimShape } from "../../cluster/backup/files/claims.ts";
 import { remarkShape } from "../../cluster/backup/files/consistency.ts";
-import { volumesShape } from "../../cluster/backup/files/contents.ts";
-import { originShape } from "../../cluster/backup/files/origin.ts";
+import { volumesShape } from "../../formats/backup/contents.ts";
+import { originShape } from "../../formats/backup/origin.ts";
 import type { Infer } from "../../support/documents.ts";
 
 const database = z.object({

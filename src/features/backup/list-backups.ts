@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { listClaims, type BackupClaim } from "../../cluster/backup/files/claims.ts";
 import { listCopies, listLosses, type StoredCopy, type DataLoss } from "../../cluster/backup/files/copies.ts";
-import { parseBackupName } from "../../cluster/backup/files/file-name.ts";
+import { parseBackupName } from "../../formats/backup/file-name.ts";
 import { isSameOrigin } from "../../cluster/backup/files/origin.ts";
 import { planRetention } from "../../cluster/backup/files/retention.ts";
 import { readBackups, type StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
@@ -11,7 +11,7 @@ import { loadCastle } from "../../cluster/config/spec-file.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { exists } from "../../support/exists.ts";
 import type { BackupStorage } from "../../clients/storage/storage.ts";
-import type { BackupVolumes } from "../../cluster/backup/files/contents.ts";
+import type { BackupVolumes } from "../../formats/backup/contents.ts";
 
 export interface BackupList {
   readonly castle: string;

@@ -1,10 +1,11 @@
 import { expect, it } from "vitest";
 import { OWN_ORIGIN, onDay, openCheckout } from "../../../test/fixtures/checked-out-cluster.ts";
-import { originFileName } from "../../cluster/backup/files/file-name.ts";
+import { originFileName } from "../../formats/backup/file-name.ts";
 import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
 import { openBackupStorage } from "../../cluster/backup/open-storage.ts";
 import { resolveSafeRetention } from "../../cluster/backup/schedule/outdated.ts";
-import { SCHEDULE_FORMAT, saveProtection } from "../../cluster/backup/take/protection.ts";
+import { SCHEDULE_FORMAT } from "../../formats/backup/schedule.ts";
+import { saveProtection } from "../../cluster/backup/take/protection.ts";
 import type { StepEvent } from "../../support/journal/step.ts";
 import { setPinned } from "./pin-backup.ts";
 import { pruneBackups } from "./prune-backups.ts";

@@ -1,5 +1,6 @@
 import { completeBackups } from "../../cluster/backup/files/complete-backups.ts";
-import { formatOrigin, readBackups, storeVerified } from "../../cluster/backup/files/stored-backups.ts";
+import { formatOrigin } from "../../formats/backup/sidecars.ts";
+import { readBackups, storeVerified } from "../../cluster/backup/files/stored-backups.ts";
 import { addStoredAccess } from "../../cluster/backup/location/access.ts";
 import { type BackupLocation, findBackup } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";

@@ -13,7 +13,8 @@ import {
 } from "../../cluster/backup/files/copies.ts";
 import { nameData } from "../../cluster/backup/files/data-loss.ts";
 import { listOfRenamed } from "../../cluster/backup/files/needed-snapshots.ts";
-import { isSameOrigin, nameHypervisor, type Origin } from "../../cluster/backup/files/origin.ts";
+import { isSameOrigin } from "../../cluster/backup/files/origin.ts";
+import { nameHypervisor, type Origin } from "../../formats/backup/origin.ts";
 import { readBackups, readFileless, type StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
 import {
   assertRepositoryOpens,

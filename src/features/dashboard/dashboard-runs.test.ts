@@ -5,7 +5,7 @@ import { pid } from "node:process";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { fortress } from "../../../test/fixtures/talos/castle.ts";
 import { openJournal } from "../../support/journal/journal.ts";
-import { homeOf } from "../../cluster/infrastructure/home.ts";
+import { homeOf } from "../../formats/home/paths.ts";
 import { createRunReader } from "./dashboard-runs.ts";
 
 let folder: string;

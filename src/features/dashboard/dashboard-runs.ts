@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { describeRuns, dropNewestRuns, listUnfinished, type UnfinishedRun } from "./runs.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { type JournalLine, readJournal } from "../../support/journal/journal.ts";
-import { homeOf } from "../../cluster/infrastructure/home.ts";
+import { homeOf } from "../../formats/home/paths.ts";
 import { findInterrupted, readLedger } from "../../cluster/infrastructure/ledger/ledger.ts";
 import { resumeCommand } from "../../cluster/infrastructure/ledger/unfinished.ts";
 import { identify } from "../../support/process-identity.ts";

@@ -3,7 +3,7 @@ import { extname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { HostContext } from "../../cluster/context/context.ts";
 import { loadCastle } from "../../cluster/config/spec-file.ts";
-import { homeOf } from "../../cluster/infrastructure/home.ts";
+import { homeOf } from "../../formats/home/paths.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { openDashboardSources } from "./dashboard-sources.ts";

@@ -27,7 +27,7 @@ import { parseJson } from "../../support/json.ts";
 import { openScratch } from "../../support/scratch-folder.ts";
 import { Secret } from "../../support/secret.ts";
 import { type SurveyedClaim, surveyClaims } from "../../cluster/backup/volumes/selection.ts";
-import { FILES, settingsShape } from "../../cluster/backup/schedule/settings.ts";
+import { SCHEDULE_FILES, settingsShape } from "../../formats/backup/schedule.ts";
 import { type ClaimSearch, type LiveBackups, searchBackups } from "./live-backups.ts";
 
 export interface AccessFiles {
@@ -157,7 +157,7 @@ async function readCluster(
       needsSchedule ? find(api, Secrets, { ...SCHEDULE_SECRET, signal }).catch(ignoreFailure) : undefined,
       list(api, Kustomizations, { signal }).catch(ignoreFailure),
     ]);
-    const settings = Buffer.from(secret?.data[FILES.settings] ?? "", "base64").toString();
+    const settings = Buffer.from(secret?.data[SCHEDULE_FILES.settings] ?? "", "base64").toString();
     const schedule = scheduleShape.safeParse(parseJson(settings)).data;
     return {
       schedule,

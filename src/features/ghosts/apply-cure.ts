@@ -19,11 +19,8 @@ import { forgetInDiscovery, readDiscoveryMembers } from "../../cluster/infrastru
 import { getNode, removeForReplacement } from "../nodes/replace.ts";
 import { removeMember } from "../../cluster/infrastructure/etcd/remove-member.ts";
 import type { CastleNode } from "../../spec/castle.ts";
-import {
-  changeLedger,
-  setUnfinished,
-  type UnfinishedOperation,
-} from "../../cluster/infrastructure/ledger/ledger.ts";
+import { changeLedger, setUnfinished } from "../../cluster/infrastructure/ledger/ledger.ts";
+import type { UnfinishedOperation } from "../../formats/home/ledger.ts";
 import { assertNothingUnfinished, trackOperation } from "../../cluster/infrastructure/ledger/unfinished.ts";
 import { readMembers } from "../../cluster/infrastructure/etcd/membership.ts";
 import { omitMissingImages } from "../../cluster/platform/missing-images.ts";

@@ -1,7 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { fortress } from "../../../test/fixtures/talos/castle.ts";
 import type { Cure, AssessedGhost } from "./classify/ghost.ts";
-import { EMPTY_LEDGER, type Ledger } from "../../cluster/infrastructure/ledger/ledger.ts";
+import { EMPTY_LEDGER } from "../../cluster/infrastructure/ledger/ledger.ts";
+import type { Ledger } from "../../formats/home/ledger.ts";
 import { nextCureStep } from "./next-cure-step.ts";
 
 const [CP, OTHER, WORKER] = ["fortress-cp-1", "fortress-cp-2", "fortress-w-1"];

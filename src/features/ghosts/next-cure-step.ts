@@ -1,11 +1,8 @@
 import type { Cure, AssessedGhost } from "./classify/ghost.ts";
 import { endsWithJoin, nextCurable } from "./classify/next-ghost.ts";
 import type { Castle } from "../../spec/castle.ts";
-import {
-  type Ledger,
-  type UnfinishedOperation,
-  findInterrupted,
-} from "../../cluster/infrastructure/ledger/ledger.ts";
+import type { Ledger, UnfinishedOperation } from "../../formats/home/ledger.ts";
+import { findInterrupted } from "../../cluster/infrastructure/ledger/ledger.ts";
 
 /** The next step of a cure. */
 export type CureStep =

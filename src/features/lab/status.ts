@@ -10,7 +10,7 @@ import { findLab } from "../../lab/daemon/launch.ts";
 import { readSettings } from "../../lab/daemon/settings.ts";
 import type { LabFolders } from "../../lab/folders.ts";
 import { resolveLabFolders } from "./find-lab.ts";
-import type { UplinkSettings } from "../../lab/uplink/settings.ts";
+import type { UplinkSettings } from "../../formats/lab-settings.ts";
 import type { OperationResponse } from "../../lab/daemon/control-protocol.ts";
 import type { LabDescriptor } from "../../lab/descriptor.ts";
 

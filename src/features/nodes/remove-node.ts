@@ -18,7 +18,7 @@ import { openApiWithout } from "../../cluster/infrastructure/direct-api.ts";
 import type { Baseline } from "../../cluster/node/drain/baseline.ts";
 import { takeDown } from "../../cluster/node/drain/take-down.ts";
 import { openGuest } from "../../cluster/infrastructure/guest.ts";
-import type { UnfinishedOperation } from "../../cluster/infrastructure/ledger/ledger.ts";
+import type { UnfinishedOperation } from "../../formats/home/ledger.ts";
 import { trackOperation } from "../../cluster/infrastructure/ledger/unfinished.ts";
 import { getShare } from "../../cluster/infrastructure/providers.ts";
 import { keepAddress } from "../../cluster/infrastructure/physical/keep-address.ts";

@@ -13,8 +13,8 @@ import {
   quarantineNodes,
   releaseLeases,
   setUnfinished,
-  type UnfinishedOperation,
 } from "../../cluster/infrastructure/ledger/ledger.ts";
+import type { UnfinishedOperation } from "../../formats/home/ledger.ts";
 import { assertUpWillSucceed } from "../../cluster/node/preconditions.ts";
 import { checkLeavingDisks, deleteEmptyDisk } from "./data-guard.ts";
 import { removeNode } from "./remove-node.ts";

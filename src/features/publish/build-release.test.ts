@@ -5,8 +5,9 @@ import { gitEnvironment } from "../../../test/fixtures/git-remote.ts";
 import { writeFakeBase } from "../../../test/fixtures/site-base.ts";
 import { SiteSource } from "../../../test/fixtures/site-source.ts";
 import { buildRelease, type ReleaseOptions } from "./build-release.ts";
-import { readSiteLock, renderSiteLock } from "./lock/site-lock.ts";
-import { LAYOUT, releaseAnnotations, type SiteBuild, type SiteLock } from "./release.ts";
+import { readSiteLock } from "./lock/site-lock.ts";
+import { renderSiteLock, LAYOUT, type SiteBuild, type SiteLock } from "../../formats/site-lock.ts";
+import { releaseAnnotations } from "./release.ts";
 import { checkSource } from "./source/check-source.ts";
 
 let source: SiteSource;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { isMovingTag } from "../../clients/registry/moving-tag.ts";
 import { renderServerConfiguration } from "./pack/server-configuration.ts";
-import { LAYOUT, type SiteLock } from "./release.ts";
+import { LAYOUT, type SiteLock } from "../../formats/site-lock.ts";
 import { DOCKERFILE_MARK, renderDockerfile, renderDockerignore, writeDockerFiles } from "./dockerfile.ts";
 
 const base = `docker.io/library/nginx@sha256:${"a".repeat(64)}`;

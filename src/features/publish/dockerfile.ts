@@ -6,13 +6,13 @@ import { resolveSiteBase } from "./build-release.ts";
 import { remoteUrls } from "./build/hugo-settings.ts";
 import { HOST_FILES, REPOSITORY_FILES, VISIBLE_IGNORED_FILES } from "./build/output-rules.ts";
 import type { Delivery } from "./delivery/delivery.ts";
-import { assertSupportedLayout, LOCK_FILE, parseSiteLock } from "./lock/site-lock.ts";
+import { assertSupportedLayout } from "./lock/site-lock.ts";
+import { LOCK_FILE, parseSiteLock, type SiteLock } from "../../formats/site-lock.ts";
 import { type Architecture, CASTLE_BASE_IMAGE, readBaseImage } from "../../clients/registry/base-image.ts";
 import { FIRST_TIME, TIME_SPAN } from "../../clients/registry/site-image.ts";
 import { SMALLEST_COMPRESSED, TEXT_ENDINGS } from "./pack/served-file.ts";
 import { listPorts, renderServerConfiguration, SITE_ROOT } from "./pack/server-configuration.ts";
 import type { PublishHost } from "./publish-site.ts";
-import type { SiteLock } from "./release.ts";
 import { quoteAlways } from "../../support/quote.ts";
 import type { WrittenFile } from "./documents.ts";
 

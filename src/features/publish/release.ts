@@ -1,4 +1,5 @@
 import type { Descriptor } from "../../clients/registry/descriptor.ts";
+import type { SiteBuild } from "../../formats/site-lock.ts";
 
 /** The types in this file describe a release. The build produces them, and the delivery uses them. */
 export interface SourceFacts {
@@ -100,37 +101,7 @@ export function parseReleaseTag(site: string, tag: string): string | undefined {
   return /^[0-9a-f]{7,40}$/.test(digits) ? digits : undefined;
 }
 
-/** How a site's pages are built; part of `castle.lock` because the digest depends on it. */
-export type SiteBuild =
-  | { readonly kind: "hugo" }
-  /** The files are the pages: this folder of the repository, "." for all of it. */
-  | { readonly kind: "none"; readonly output: string }
-  /** A program with its arguments, run in the exported tree; it leaves the pages in `output`. */
-  | { readonly kind: "command"; readonly command: readonly string[]; readonly output: string };
-
 /** Whether the site's whole folder is published as it is. */
 export function publishesRoot(build: SiteBuild): boolean {
   return build.kind === "none" && /^[./]+$/.test(build.output);
-}
-
-/**
- * Version of the image format. For the changes that need a new number, see docs/concepts/decisions/release-bytes.md.
- */
-export const LAYOUT = 2;
-
-/** `castle.lock` in the site's repository: everything besides the commit that the digest depends on. */
-export interface SiteLock {
-  /** The `LAYOUT` of the castle release that wrote the lock. */
-  readonly layout: number;
-  /** `REGISTRY/REPOSITORY@sha256:…` of one platform's manifest, never of an index. */
-  readonly base: string;
-  /** Exact version, for example 0.169.0; a build command finds it on its PATH. */
-  readonly hugo?: string | undefined;
-  readonly build: SiteBuild;
-  /** More ports to listen on, for a Deployment that was written for another image. */
-  readonly ports?: readonly number[] | undefined;
-  /** "PATH: RULE" for findings that are not secrets. */
-  readonly notSecret?: readonly string[] | undefined;
-  /** Hosts that Hugo may fetch files from, `HOST` or `HOST:PORT`; only with `build: hugo`. */
-  readonly remote?: readonly string[] | undefined;
 }

@@ -3,7 +3,7 @@ import { partial } from "../../../test/fixtures/partial.ts";
 import { encodeKeys } from "../../../test/fixtures/simulation/world/snapshot.ts";
 import { Pods } from "../../clients/kubernetes/model/pod.ts";
 import type { Api } from "../../clients/kubernetes/model/read.ts";
-import type { HeldVolume } from "../../cluster/backup/files/contents.ts";
+import type { HeldVolume } from "../../formats/backup/contents.ts";
 import { encodeField as field } from "../../clients/etcd/protobuf.ts";
 import { parseHistory } from "../../cluster/backup/take/read-etcd.ts";
 import { known } from "../../spec/known.ts";

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { encodeKeys } from "../../../test/fixtures/simulation/world/snapshot.ts";
-import { type HeldVolume, savedClaimShape } from "../../cluster/backup/files/contents.ts";
+import { type HeldVolume, savedClaimShape } from "../../formats/backup/contents.ts";
 import { createSnapshotApi } from "../../clients/etcd/objects.ts";
 import { encodeField as field, readStoredObject } from "../../clients/etcd/protobuf.ts";
 import type { Api } from "../../clients/kubernetes/model/read.ts";

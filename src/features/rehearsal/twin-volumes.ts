@@ -1,6 +1,6 @@
 import { chmod, mkdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import type { HeldVolume, Manifest, SavedClaim } from "../../cluster/backup/files/contents.ts";
+import type { HeldVolume, Manifest, SavedClaim } from "../../formats/backup/contents.ts";
 import type { Keys } from "../../clients/etcd/history.ts";
 import { createSnapshotApi } from "../../clients/etcd/objects.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";

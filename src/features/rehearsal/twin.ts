@@ -1,6 +1,6 @@
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { BackupContents } from "../../cluster/backup/files/contents.ts";
+import type { BackupContents } from "../../formats/backup/contents.ts";
 import type { BackupStorage } from "../../clients/storage/storage.ts";
 import type { OpenedRun } from "../../cluster/change/change-castle.ts";
 import { type CastleContext, labFoldersFor } from "../../cluster/context/context.ts";

@@ -1,30 +1,16 @@
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { z } from "zod";
 import type { CastleContext, HostContext } from "../../cluster/context/context.ts";
 import { readBareSpec } from "../../cluster/config/spec-file.ts";
-import { castleHome, homeOf } from "../../cluster/infrastructure/home.ts";
+import { castleHome } from "../../cluster/infrastructure/home.ts";
+import { homeOf } from "../../formats/home/paths.ts";
 import { describeVersion } from "../../support/castle-version.ts";
 import type { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreMissingFile } from "../../support/errors/failure.ts";
 import type { StepEvent } from "../../support/journal/step.ts";
 import { parseJson } from "../../support/json.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
-
-export const ReportStep = z.object({
-  name: z.string(),
-  result: z.enum(["passed", "failed", "skipped"]),
-  seconds: z.number(),
-  note: z.string().optional(),
-});
-export type ReportStep = Readonly<z.infer<typeof ReportStep>>;
-
-const FailureRecord = z.object({
-  summary: z.string(),
-  requests: z.array(z.string()),
-  steps: z.array(ReportStep),
-});
-export type FailureRecord = z.infer<typeof FailureRecord>;
+import { ReportStep, FailureRecord } from "../../formats/home/failure-record.ts";
 
 /** Like usage errors, these must not replace the failure that the user wants to report. */
 const NOT_RECORDED = /^(?:command\/interrupted|lifecycle\/needs-yes)$/;

@@ -19,7 +19,8 @@ import { abortAfter } from "../../support/abort-after.ts";
 import { describeVersion } from "../../support/castle-version.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
-import { readFailure, type ReportStep } from "./failure-record.ts";
+import { readFailure } from "./failure-record.ts";
+import type { ReportStep } from "../../formats/home/failure-record.ts";
 import { listNames, listSecrets, listStrings } from "./private-values.ts";
 import { maskSecrets, replaceNames } from "./redact.ts";
 

@@ -1,5 +1,5 @@
 import { runStep } from "../../support/journal/step.ts";
-import { formerName } from "../../clients/secrets/store.ts";
+import { formerName } from "../../formats/secrets/names.ts";
 import { renderConfigs } from "../../clients/talos/config.ts";
 import { generateSecrets } from "../../clients/talos/secrets.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";

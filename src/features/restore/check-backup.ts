@@ -1,7 +1,7 @@
-import type { BackupContents } from "../../cluster/backup/files/contents.ts";
+import type { BackupContents } from "../../formats/backup/contents.ts";
 import { assertRestorable, checkInstalledTalos, findRotated } from "../../cluster/backup/files/restorable.ts";
 import type { EtcdHistory } from "../../clients/etcd/history.ts";
-import { parseBackupName } from "../../cluster/backup/files/file-name.ts";
+import { parseBackupName } from "../../formats/backup/file-name.ts";
 import { hasWrongDate } from "../../cluster/backup/files/order.ts";
 import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
 import { type BackupLocation, selectBackups } from "../../cluster/backup/find-backups.ts";

@@ -1,10 +1,10 @@
 import { groupBy } from "es-toolkit";
 import { listConsistencyNotes } from "../../cluster/backup/files/consistency.ts";
-import type { BackupVolumes, HeldVolume } from "../../cluster/backup/files/contents.ts";
+import type { BackupVolumes, HeldVolume } from "../../formats/backup/contents.ts";
 import { findFullerCopy, listCopies } from "../../cluster/backup/files/copies.ts";
 import { isSelectable } from "../../cluster/backup/files/origin.ts";
 import { findLeftBehind } from "../../cluster/backup/files/retention.ts";
-import { readOrigin } from "../../cluster/backup/files/rotated-secrets.ts";
+import { readOrigin } from "../../formats/backup/origin.ts";
 import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
 import type { BackupLocation } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";

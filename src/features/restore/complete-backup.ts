@@ -1,6 +1,6 @@
 import { groupBy } from "es-toolkit";
 import { NO_CLAIM } from "../../cluster/backup/files/claims.ts";
-import type { BackupContents, BackupVolumes, HeldVolume } from "../../cluster/backup/files/contents.ts";
+import type { BackupContents, BackupVolumes, HeldVolume } from "../../formats/backup/contents.ts";
 import { parseHistory } from "../../cluster/backup/take/read-etcd.ts";
 import { findCopy, type OpenCopies } from "../../cluster/backup/volumes/claims/copies.ts";
 import { nameSaved } from "../../cluster/backup/volumes/claims/definitions.ts";

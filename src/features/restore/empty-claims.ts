@@ -1,4 +1,4 @@
-import type { Manifest } from "../../cluster/backup/files/contents.ts";
+import type { Manifest } from "../../formats/backup/contents.ts";
 import type { Keys } from "../../clients/etcd/history.ts";
 import { createSnapshotApi } from "../../clients/etcd/objects.ts";
 import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
@@ -11,7 +11,8 @@ import type { TalosClient } from "../../clients/talos/client.ts";
 import { listNodeFolder, readNodeFile } from "../../clients/talos/files.ts";
 import { getService } from "../../clients/talos/services.ts";
 import { findFolder, listForeignVolumes, PROXMOX_DRIVER } from "../../cluster/volumes/foreign.ts";
-import { isLostWith, type LocatedVolume, locateVolumes } from "../../cluster/volumes/locations.ts";
+import { isLostWith, locateVolumes } from "../../cluster/volumes/locations.ts";
+import type { LocatedVolume } from "../../formats/home/volume-record.ts";
 import { listBackupVolumes } from "../../cluster/backup/loss/volume-record.ts";
 import type { StorageCheck } from "./storage/check-storage.ts";
 import { type RestoreTargets, selectByState } from "./survey-nodes.ts";

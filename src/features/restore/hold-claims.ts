@@ -1,4 +1,4 @@
-import type { SavedClaim } from "../../cluster/backup/files/contents.ts";
+import type { SavedClaim } from "../../formats/backup/contents.ts";
 import { pauseRemediation } from "../../clients/flux/remediation.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { listClaimNames, type Pod, Pods, UNFINISHED } from "../../clients/kubernetes/model/pod.ts";
@@ -8,7 +8,8 @@ import type { RecoveryRun } from "../../cluster/backup/restore/recovery-run.ts";
 import { toRecovery } from "../../cluster/backup/restore/restore-effects.ts";
 import { mergeClaims } from "../../cluster/backup/restore/saved-claims.ts";
 import { nameSaved, readDefinitions } from "../../cluster/backup/volumes/claims/definitions.ts";
-import { listRecoveries, placeRecoveries, type Recovery } from "../../cluster/backup/volumes/holds.ts";
+import { listRecoveries, placeRecoveries } from "../../cluster/backup/volumes/holds.ts";
+import type { Recovery } from "../../formats/cluster/hold.ts";
 import { readBarePods } from "../../cluster/backup/volumes/bare-pods.ts";
 import type { RestoreSource } from "./plan.ts";
 import { killPod } from "../../clients/kubernetes/model/write.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { generateIdentity } from "age-encryption";
 import { expect, it, onTestFinished } from "vitest";
 import { castle } from "../../../test/fixtures/cli-context.ts";
-import { backupFileName } from "../../cluster/backup/files/file-name.ts";
+import { backupFileName } from "../../formats/backup/file-name.ts";
 
 const nameIn = (year: number) => backupFileName({ castle: "home", taken: new Date(Date.UTC(year, 0)) });
 

@@ -1,16 +1,12 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, relative, resolve } from "node:path";
-import type { BackupContents } from "../../cluster/backup/files/contents.ts";
+import type { BackupContents } from "../../formats/backup/contents.ts";
 import { type ProxmoxOptions, readProxmoxToken, refitSpec } from "../../clients/machines/providers.ts";
-import { parseBackupName } from "../../cluster/backup/files/file-name.ts";
-import {
-  describeOrigin,
-  isSameOrigin,
-  nameHypervisor,
-  nameProxmox,
-} from "../../cluster/backup/files/origin.ts";
+import { parseBackupName } from "../../formats/backup/file-name.ts";
+import { describeOrigin, isSameOrigin } from "../../cluster/backup/files/origin.ts";
+import { nameHypervisor, nameProxmox, readOrigin } from "../../formats/backup/origin.ts";
 import { readBackups, type StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
-import { openStoredBackup, readOrigin } from "../../cluster/backup/files/rotated-secrets.ts";
+import { openStoredBackup } from "../../cluster/backup/files/rotated-secrets.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { readSopsKeys } from "../../clients/secrets/own-keys.ts";
 import { editVersions } from "../../spec/edit/versions-edit.ts";

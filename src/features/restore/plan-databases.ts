@@ -1,4 +1,4 @@
-import type { BackupContents, HeldVolume } from "../../cluster/backup/files/contents.ts";
+import type { BackupContents, HeldVolume } from "../../formats/backup/contents.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { nameSaved } from "../../cluster/backup/volumes/claims/definitions.ts";
 import {

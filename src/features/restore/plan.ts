@@ -1,4 +1,4 @@
-import type { BackupContents } from "../../cluster/backup/files/contents.ts";
+import type { BackupContents } from "../../formats/backup/contents.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { collectProblems } from "../../cluster/hypervisor/preflight.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";

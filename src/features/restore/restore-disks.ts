@@ -1,4 +1,4 @@
-import type { HeldVolume } from "../../cluster/backup/files/contents.ts";
+import type { HeldVolume } from "../../formats/backup/contents.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import { asSubsteps } from "../../support/journal/step.ts";

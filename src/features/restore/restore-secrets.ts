@@ -1,4 +1,4 @@
-import type { BackupContents } from "../../cluster/backup/files/contents.ts";
+import type { BackupContents } from "../../formats/backup/contents.ts";
 import { findRotated } from "../../cluster/backup/files/restorable.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { setClientAuthority } from "../../clients/kubernetes/api-clients.ts";
@@ -8,7 +8,7 @@ import { localKubeconfig } from "../../cluster/infrastructure/client-config.ts";
 import { withApiRetry } from "../../cluster/infrastructure/cluster-access.ts";
 import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { parseClientCertificate } from "../../cluster/infrastructure/saved-credentials.ts";
-import { isSecretName } from "../../clients/secrets/store.ts";
+import { isSecretName } from "../../formats/secrets/names.ts";
 import { readCredentials } from "../../clients/talos/talosconfig.ts";
 import { readGeneration } from "../../cluster/infrastructure/generation.ts";
 

@@ -1,4 +1,3 @@
-import { z } from "zod";
 import { runStep } from "../../support/journal/step.ts";
 import { listRecorded, replaceRecipients } from "../../cluster/backup/take/protection.ts";
 import { readProgress, runPhase, saveProgress } from "./progress.ts";
@@ -10,11 +9,9 @@ import { type CastleContext, resolvePaths } from "../../cluster/context/context.
 import { listStoreFiles, loadUserIdentity } from "../../cluster/secrets/secret-store.ts";
 import { assertBackupsReady, recordSecrets, updateSchedule } from "./backups.ts";
 import { planNothing, remindToCommit, requireRun, type Rotation } from "./rotation.ts";
+import { identityProgressShape } from "../../formats/secrets/rotation-progress.ts";
 
 const NAME = "age-identity";
-
-/** Only public keys, because the old identity can read this. */
-const progressShape = z.object({ old: z.array(z.string()), next: z.string() });
 
 function findFile(context: CastleContext): Promise<string> {
   return findIdentityFile(resolvePaths(context).identity, context.env["CASTLE_AGE_IDENTITY"]);
@@ -36,7 +33,7 @@ export const ageIdentityRotation: Rotation = {
       return planNothing(`Cluster ${run.castle.name} has no secrets yet`);
     const schedule = await assertBackupsReady(context, run, NAME);
     const file = await findFile(context);
-    const progress = await readProgress(run.store, NAME, progressShape);
+    const progress = await readProgress(run.store, NAME, identityProgressShape);
     const own = await Promise.all(splitKeys(await loadUserIdentity(context)).map(deriveRecipient));
     const readers = new Set([...(schedule?.recipient.split(" ") ?? []), ...(await listRecorded(run.store))]);
     const others = [...readers].filter((one) => !own.includes(one));
@@ -60,7 +57,7 @@ export const ageIdentityRotation: Rotation = {
     const { castle, store, report, now } = run;
     const file = await findFile(context);
     const identity = await loadUserIdentity(context, store.description);
-    const begun = await readProgress(store, NAME, progressShape);
+    const begun = await readProgress(store, NAME, identityProgressShape);
     const [saved] = await findKeysFor(identity, begun === undefined ? [] : [begun.next]);
     const readers = await listRecorded(store);
     // A machine that resumes without the new key starts again.

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { openCheckout } from "../../../test/fixtures/checked-out-cluster.ts";
 import { deriveRecipient } from "../../clients/secrets/age.ts";
-import { PROGRESS_PREFIX } from "../../clients/secrets/store.ts";
+import { PROGRESS_PREFIX } from "../../formats/secrets/names.ts";
 import { readRotatedVolumesKey } from "../../cluster/backup/files/rotated-secrets.ts";
 import { saveProtection } from "../../cluster/backup/take/protection.ts";
 import { loadUserIdentity } from "../../cluster/secrets/secret-store.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { nameHypervisor } from "../../cluster/backup/files/origin.ts";
+import { nameHypervisor } from "../../formats/backup/origin.ts";
 import { type BackupPlace, writeRotationRecord } from "../../cluster/backup/files/rotated-secrets.ts";
 import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
@@ -12,10 +12,10 @@ import {
   assertCurrentIdentity,
   describeWeakening,
   listFormerRecipients,
-  type Protection,
   readProtection,
   readSavedProtection,
 } from "../../cluster/backup/take/protection.ts";
+import type { Protection } from "../../formats/backup/schedule.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import {
   queryRunningCluster,
@@ -24,15 +24,13 @@ import {
 } from "../../cluster/infrastructure/cluster-access.ts";
 import { readProgress, runPhase } from "./progress.ts";
 import { deriveRecipient } from "../../clients/secrets/age.ts";
-import type { SecretName, SecretStore } from "../../clients/secrets/store.ts";
+import type { SecretName } from "../../formats/secrets/names.ts";
+import type { SecretStore } from "../../clients/secrets/store.ts";
 import { poll } from "../../support/poll.ts";
 import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
 import { isInitialized } from "../../cluster/backup/volumes/repository.ts";
-import {
-  readStoredAccess,
-  type ScheduleAccess,
-  addStoredAccess,
-} from "../../cluster/backup/location/access.ts";
+import { readStoredAccess, addStoredAccess } from "../../cluster/backup/location/access.ts";
+import type { ScheduleAccess } from "../../formats/secrets/backup-access.ts";
 import { SCHEDULED } from "../../cluster/backup/schedule/status.ts";
 import { openBackupStorage } from "../../cluster/backup/open-storage.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";

@@ -1,8 +1,10 @@
 import type { z } from "zod";
 import { type Report, runStep } from "../../support/journal/step.ts";
-import { PROGRESS_PREFIX, type SecretStore, type SecretValues } from "../../clients/secrets/store.ts";
+import { PROGRESS_PREFIX } from "../../formats/secrets/names.ts";
+import type { SecretStore, SecretValues } from "../../clients/secrets/store.ts";
 import { readRecord, unreadableRecordError } from "../../clients/secrets/record.ts";
 import { Secret } from "../../support/secret.ts";
+
 type Store = Pick<SecretStore, "get" | "put" | "sync">;
 
 /**

@@ -3,22 +3,16 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import { readProgress, runPhase, saveProgress } from "./progress.ts";
 import type { SecretStore } from "../../clients/secrets/store.ts";
-import {
-  accessShape,
-  readStoredAccess,
-  type S3Access,
-  addAccess,
-} from "../../cluster/backup/location/access.ts";
+import type { S3Access } from "../../formats/secrets/backup-access.ts";
+import { readStoredAccess, addAccess } from "../../cluster/backup/location/access.ts";
 import { readGivenAccess } from "../../cluster/backup/schedule/update-schedule.ts";
 import { openBackupStorage } from "../../cluster/backup/open-storage.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { assertBackupsReady, recordSecrets, updateSchedule } from "./backups.ts";
 import { planNothing, remindToCommit, requireRun, type Rotation } from "./rotation.ts";
+import { s3ProgressShape } from "../../formats/secrets/rotation-progress.ts";
 
 const NAME = "s3";
-
-/** `old` stays after the rotation, so that castle can tell whether it has been revoked. */
-const progressShape = z.object({ old: accessShape, next: accessShape.optional() });
 
 const HOW =
   "create a key for the bucket, export it as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and run castle rotate s3";
@@ -30,7 +24,7 @@ function isSameKey(one: S3Access, other: S3Access): boolean {
 async function readKeys({ castle, env }: CastleContext, store: SecretStore) {
   const stored = castle.backup.schedule === undefined ? undefined : await readStoredAccess(store);
   if (stored === undefined || "privateKey" in stored) return undefined;
-  const progress = await readProgress(store, NAME, progressShape);
+  const progress = await readProgress(store, NAME, s3ProgressShape);
   const { AWS_ACCESS_KEY_ID: accessKey = "", AWS_SECRET_ACCESS_KEY: secretKey = "" } = env;
   return { ...chooseKeys(stored, { ...stored, accessKey, secretKey }, progress), progress };
 }
@@ -48,7 +42,7 @@ export interface S3Keys {
 export function chooseKeys(
   stored: S3Access,
   given: S3Access,
-  progress?: z.infer<typeof progressShape>,
+  progress?: z.infer<typeof s3ProgressShape>,
 ): S3Keys {
   const isNew =
     given.accessKey !== "" && ![stored, progress?.old ?? stored].some((known) => isSameKey(given, known));

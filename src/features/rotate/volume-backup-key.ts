@@ -1,5 +1,5 @@
-import { z } from "zod";
-import { isLab, nameHypervisor } from "../../cluster/backup/files/origin.ts";
+import { randomBytes } from "node:crypto";
+import { isLab, nameHypervisor } from "../../formats/backup/origin.ts";
 import type { BackupPlace } from "../../cluster/backup/files/rotated-secrets.ts";
 import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
@@ -21,11 +21,9 @@ import { findRestic } from "../../cluster/tools/programs.ts";
 import { loadUserIdentity } from "../../cluster/secrets/secret-store.ts";
 import { assertBackupsReady, openBackupPlace, recordSecrets, updateSchedule } from "./backups.ts";
 import { planNothing, remindToCommit, requireRun, type Rotation } from "./rotation.ts";
-import { randomBytes } from "node:crypto";
+import { volumesKeyProgressShape } from "../../formats/secrets/rotation-progress.ts";
 
 const NAME = "volume-backup-key";
-
-const progressShape = z.object({ next: z.string() });
 
 function listNotes(context: CastleContext, place: BackupPlace): readonly string[] {
   return [
@@ -65,7 +63,7 @@ export const volumeBackupKeyRotation: Rotation = {
     await assertBackupsReady(context, run, NAME);
     const place = await openBackupPlace(context, run.store);
     return {
-      resumes: (await readProgress(run.store, NAME, progressShape)) !== undefined,
+      resumes: (await readProgress(run.store, NAME, volumesKeyProgressShape)) !== undefined,
       steps: [
         `add a new password to ${describeRepository(place)}`,
         "use it for future and earlier backups",
@@ -80,7 +78,7 @@ export const volumeBackupKeyRotation: Rotation = {
     const place = await openBackupPlace(context, store);
     const local = { restic: await findRestic(context), signal };
     const current = await ensureVolumesKey(store, place, await loadUserIdentity(context));
-    const { next } = (await readProgress(store, NAME, progressShape)) ?? {
+    const { next } = (await readProgress(store, NAME, volumesKeyProgressShape)) ?? {
       next: randomBytes(32).toString("hex"),
     };
     const repository = { ...place, key: new Secret(next) };

@@ -1,5 +1,6 @@
 import { REPAIR_GUIDE } from "../../clients/secrets/record.ts";
-import { EMPTY, isSameCluster, listChanged, type Version } from "../../clients/secrets/version.ts";
+import { EMPTY, isSameCluster, listChanged } from "../../clients/secrets/version.ts";
+import type { Version } from "../../formats/secrets/store-file.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { fetchSecrets, warnIfOutdated } from "../../cluster/secrets/current-secrets.ts";
 import { openSecretStore } from "../../cluster/secrets/secret-store.ts";

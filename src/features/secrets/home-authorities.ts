@@ -1,19 +1,16 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { homeOf } from "../../cluster/infrastructure/home.ts";
-import { formatCaRotation, issueAdmin } from "../../cluster/infrastructure/ca-rotation.ts";
+import { homeOf } from "../../formats/home/paths.ts";
+import { formatCaRotation, AUTHORITY_NAMES } from "../../formats/secrets/ca-rotation.ts";
+import { issueAdmin } from "../../cluster/infrastructure/ca-rotation.ts";
 import { isNewer } from "../../cluster/infrastructure/outdated-secrets.ts";
-import { formerName } from "../../clients/secrets/store.ts";
-import { changeVersion, getSecret, listBundles, type Version } from "../../clients/secrets/version.ts";
+import { formerName } from "../../formats/secrets/names.ts";
+import { changeVersion, getSecret, listBundles } from "../../clients/secrets/version.ts";
+import type { Version } from "../../formats/secrets/store-file.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { Secret } from "../../support/secret.ts";
-import {
-  AUTHORITY_NAMES,
-  findIssuing,
-  readAuthority,
-  replaceAuthority,
-} from "../../clients/talos/authorities.ts";
+import { findIssuing, readAuthority, replaceAuthority } from "../../clients/talos/authorities.ts";
 import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
 import { CREDENTIAL_NAMES, replaceAdmin } from "../rotate/ca/phases.ts";
 

@@ -5,11 +5,10 @@ import { captureVersion, openLocalHistory } from "../../cluster/secrets/secret-h
 import { loadUserIdentity, openSecretStore, openStoreFile } from "../../cluster/secrets/secret-store.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { type FileStore, readVersions } from "../../clients/secrets/encrypted-file.ts";
-import { fitsInfisical } from "../../clients/secrets/infisical-value.ts";
+import { fitsInfisical } from "../../formats/secrets/infisical-value.ts";
 import { assertNoConflicts, type Conflict, mergeVersions, nameCopy } from "../../clients/secrets/merge.ts";
-import { RECIPIENTS } from "../../clients/secrets/recipients.ts";
-import { FINISHED, isRecordName } from "../../clients/secrets/record.ts";
-import { formerName, isSecretName, type SecretValues } from "../../clients/secrets/store.ts";
+import { RECIPIENTS, FINISHED, isRecordName, formerName, isSecretName } from "../../formats/secrets/names.ts";
+import type { SecretValues } from "../../clients/secrets/store.ts";
 import {
   addFormerIdentities,
   createEntry,
@@ -19,9 +18,8 @@ import {
   isSameStore,
   listBundles,
   listChanged,
-  sortUnique,
-  type Version,
 } from "../../clients/secrets/version.ts";
+import { sortUnique, type Version } from "../../formats/secrets/store-file.ts";
 import { exists } from "../../support/exists.ts";
 import { Secret } from "../../support/secret.ts";
 import { addHomeAuthorities } from "./home-authorities.ts";

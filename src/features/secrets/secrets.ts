@@ -1,7 +1,8 @@
 import { type ClusterSecret, listCastleSecrets } from "../../clients/kubernetes/castle-secrets.ts";
 import { listOwnRecipients, OWN_KEYS } from "../../clients/secrets/own-keys.ts";
 import { SOPS_KEY, sopsRecipient } from "../../clients/secrets/sops.ts";
-import type { SecretName, SecretStore, KeptSecret } from "../../clients/secrets/store.ts";
+import type { SecretName } from "../../formats/secrets/names.ts";
+import type { SecretStore, KeptSecret } from "../../clients/secrets/store.ts";
 import { saveExternalVolumes } from "../../cluster/backup/restore/external-volumes.ts";
 import { withKubernetesApi } from "../../cluster/secrets/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";

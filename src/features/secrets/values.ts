@@ -1,8 +1,9 @@
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { isUtf8 } from "node:buffer";
-import { fitsInfisical } from "../../clients/secrets/infisical-value.ts";
-import { isFormerValue, nameFormerValue, putWithCopy } from "../../clients/secrets/values.ts";
+import { fitsInfisical } from "../../formats/secrets/infisical-value.ts";
+import { isFormerValue, nameFormerValue } from "../../formats/secrets/former-value.ts";
+import { putWithCopy } from "../../clients/secrets/values.ts";
 import { EMPTY, isSameCluster } from "../../clients/secrets/version.ts";
 import type { CastleContext, HostContext } from "../../cluster/context/context.ts";
 import { fetchSecrets } from "../../cluster/secrets/current-secrets.ts";

@@ -9,8 +9,10 @@ import {
 import { loadUserIdentity } from "../../cluster/secrets/secret-store.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { decryptSaved } from "../../clients/secrets/lineage.ts";
-import { listVersionFiles, type VersionFile } from "../../clients/secrets/history.ts";
-import { addFormerIdentities, hashShort, type Version } from "../../clients/secrets/version.ts";
+import { listVersionFiles } from "../../clients/secrets/history.ts";
+import type { VersionFile } from "../../formats/secrets/history-name.ts";
+import { addFormerIdentities } from "../../clients/secrets/version.ts";
+import { hashShort, type Version } from "../../formats/secrets/store-file.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { decryptSides } from "../../clients/secrets/encrypted-file.ts";
 import { run } from "../../support/run.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { ReportStep } from "../report/failure-record.ts";
+import { ReportStep } from "../../formats/home/failure-record.ts";
 
 export const selftestDocuments = {
   SelfTest: z

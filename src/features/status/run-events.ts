@@ -2,7 +2,7 @@ import type { CastleContext } from "../../cluster/context/context.ts";
 import { findInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
 import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { readJournal } from "../../support/journal/journal.ts";
-import { homeOf } from "../../cluster/infrastructure/home.ts";
+import { homeOf } from "../../formats/home/paths.ts";
 import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { followNodeEvents, journalEvents, nodeEvents, sortEvents } from "./events.ts";
 import { readCredentials } from "../../clients/talos/talosconfig.ts";

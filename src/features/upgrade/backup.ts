@@ -19,7 +19,7 @@ import {
 import { takeBackup } from "../../cluster/backup/take/take-backup.ts";
 import type { BackupTools } from "./options.ts";
 import type { BackupSummary } from "./documents.ts";
-import type { BackupVolumes } from "../../cluster/backup/files/contents.ts";
+import type { BackupVolumes } from "../../formats/backup/contents.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { BackupStorage } from "../../clients/storage/storage.ts";
 

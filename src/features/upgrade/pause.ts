@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { exists } from "../../support/exists.ts";
 import { findLockHolder } from "../../support/process-lock.ts";
-import type { CastleHome } from "../../cluster/infrastructure/home.ts";
+import type { CastleHome } from "../../formats/home/paths.ts";
 
 type Home = Pick<CastleHome, "folder" | "lock">;
 

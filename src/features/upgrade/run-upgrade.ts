@@ -15,7 +15,7 @@ import { upgradeCastle } from "./upgrade.ts";
 import { assertVersionsAllowed } from "../../cluster/change/version-guard.ts";
 import { requireInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { homeOf } from "../../cluster/infrastructure/home.ts";
+import { homeOf } from "../../formats/home/paths.ts";
 import { requestPause } from "./pause.ts";
 import type { BackupSummary, UndoneNode } from "./documents.ts";
 import type { UpgradePlan } from "./plan.ts";

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { acmeShape, gitShape } from "../descriptor.ts";
-import { diskImageShape, systemShape } from "./settings.ts";
+import { diskImageShape, systemShape } from "../../formats/lab-settings.ts";
 
 /*
  * The protocol between castle and the lab's daemon for all that a Proxmox API does not have: HTTP with JSON bodies over

@@ -26,7 +26,7 @@ import { recordOwner } from "./owner.ts";
 import { type MachineControls, createMachineControls } from "./machine-controls.ts";
 import { mapPodEndpoint } from "./pod-endpoint.ts";
 import { SettingsFile } from "./settings-file.ts";
-import type { LabSettings } from "./settings.ts";
+import type { LabSettings } from "../../formats/lab-settings.ts";
 import type { Environment } from "../../support/http.ts";
 import { createSystemHandlers } from "./system-handlers.ts";
 import { dropUnusedSystems, findSystem, listSystems } from "./systems.ts";

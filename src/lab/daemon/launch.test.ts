@@ -11,7 +11,8 @@ import { findLockHolder } from "../../support/process-lock.ts";
 import { type LabFolders, labFolders } from "../folders.ts";
 import { writeDescriptor } from "./descriptor-file.ts";
 import { ensureLab, findLab } from "./launch.ts";
-import { type LabSettings, readSettings, writeSettings } from "./settings.ts";
+import type { LabSettings } from "../../formats/lab-settings.ts";
+import { readSettings, writeSettings } from "./settings.ts";
 
 const NAME = "t-late";
 const PID = 4711;

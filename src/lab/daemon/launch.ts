@@ -13,7 +13,8 @@ import { readDescriptor } from "./descriptor-file.ts";
 import { readFailure } from "./failure-file.ts";
 import { assertOwnLab } from "./owner.ts";
 import { assertDiskSpace } from "./disk-space.ts";
-import { type LabSettings, readSettings, writeSettings } from "./settings.ts";
+import type { LabSettings } from "../../formats/lab-settings.ts";
+import { readSettings, writeSettings } from "./settings.ts";
 import { keepSystems, listSystems } from "./systems.ts";
 
 export interface RunningLab {

@@ -3,7 +3,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Relays } from "../lan/relays.ts";
 import { Dialer } from "../uplink/dialer.ts";
 import { parseUpstreamRules } from "../uplink/rules.ts";
-import type { UplinkSettings } from "../uplink/settings.ts";
+import type { UplinkSettings } from "../../formats/lab-settings.ts";
 
 const LOOPBACK = /^(localhost|::1|127(\.\d+){3})$/;
 

@@ -1,6 +1,7 @@
 import { createLimiter } from "../../support/limiter.ts";
 import type { LabFolders } from "../folders.ts";
-import { type LabSettings, writeSettings } from "./settings.ts";
+import type { LabSettings } from "../../formats/lab-settings.ts";
+import { writeSettings } from "./settings.ts";
 
 /** The settings of a running lab, which only its daemon changes. */
 export class SettingsFile {

@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { labFolders } from "../folders.ts";
 import { SettingsFile } from "./settings-file.ts";
-import { type LabSettings, readSettings } from "./settings.ts";
+import type { LabSettings } from "../../formats/lab-settings.ts";
+import { readSettings } from "./settings.ts";
 import { dropUnusedSystems, findSystem, keepSystems, listSystems, withSystem } from "./systems.ts";
 
 let folder: string;

@@ -1,5 +1,5 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
-import type { LabSettings, LabSystem } from "./settings.ts";
+import type { LabSettings, LabSystem } from "../../formats/lab-settings.ts";
 
 /** Every Talos that the lab's machines can boot. */
 export function listSystems({ parts }: LabSettings): readonly LabSystem[] {

@@ -6,7 +6,7 @@ import { ImageStore } from "../../clients/registry/image-store.ts";
 import type { RegistryManifest } from "../../clients/registry/registry-client.ts";
 import { type Pull, parsePull } from "./protocol.ts";
 import type { Registries } from "./registries.ts";
-import type { UplinkSettings } from "./settings.ts";
+import type { UplinkSettings } from "../../formats/lab-settings.ts";
 import type { Upstream } from "../../clients/registry/open-registry.ts";
 
 /** How long a registry has to confirm a cached tag. containerd gives up after 30 s. */

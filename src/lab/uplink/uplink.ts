@@ -11,7 +11,7 @@ import { ImageMirror } from "./image-mirror.ts";
 import { tunnelRequestShape } from "./protocol.ts";
 import { Registries } from "./registries.ts";
 import { parseUpstreamRules } from "./rules.ts";
-import type { UplinkSettings } from "./settings.ts";
+import type { UplinkSettings } from "../../formats/lab-settings.ts";
 
 export interface UplinkOptions extends UplinkSettings {
   readonly env: Environment;

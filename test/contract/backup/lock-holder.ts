@@ -1,7 +1,7 @@
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { openGitBackend } from "../../../src/cluster/change/lock/lock-backends.ts";
-import type { LockRecord } from "../../../src/cluster/change/lock/lock-record.ts";
+import type { LockRecord } from "../../../src/formats/lock-record.ts";
 import { withOperatorsLock } from "../../../src/cluster/change/lock/operators-lock.ts";
 import type { LockBackend } from "../../../src/support/lock-backend.ts";
 import { identify } from "../../../src/support/process-identity.ts";

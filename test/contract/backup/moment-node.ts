@@ -6,7 +6,7 @@ import { basename, join } from "node:path";
 import { onTestFinished, vi } from "vitest";
 import type { KubernetesApi } from "../../../src/clients/kubernetes/api.ts";
 import { collectOutput } from "../../../src/clients/kubernetes/pod-exec.ts";
-import type { HeldVolume } from "../../../src/cluster/backup/files/contents.ts";
+import type { HeldVolume } from "../../../src/formats/backup/contents.ts";
 import { createFolderStorage } from "../../../src/clients/storage/folder.ts";
 import { TemporaryPods } from "../../../src/cluster/backup/volumes/claims/temporary-pods.ts";
 import { findDiskFolders } from "../../../src/cluster/backup/volumes/disk-folders.ts";

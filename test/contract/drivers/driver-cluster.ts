@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { onTestFinished, vi } from "vitest";
-import type { HeldVolume, SavedClaim } from "../../../src/cluster/backup/files/contents.ts";
+import type { HeldVolume, SavedClaim } from "../../../src/formats/backup/contents.ts";
 import { createFolderStorage } from "../../../src/clients/storage/folder.ts";
 import type { StepEvent } from "../../../src/support/journal/step.ts";
 import { Events, Namespaces, Nodes } from "../../../src/clients/kubernetes/model/core.ts";

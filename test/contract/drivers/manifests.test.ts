@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { stringify } from "yaml";
-import type { SavedClaim } from "../../../src/cluster/backup/files/contents.ts";
+import type { SavedClaim } from "../../../src/formats/backup/contents.ts";
 import { Namespaces } from "../../../src/clients/kubernetes/model/core.ts";
 import { get } from "../../../src/clients/kubernetes/model/read.ts";
 import { PersistentVolumeClaims, PersistentVolumes } from "../../../src/clients/kubernetes/model/storage.ts";
@@ -16,7 +16,7 @@ import {
   detachDefinition,
   readDefinitions,
 } from "../../../src/cluster/backup/volumes/claims/definitions.ts";
-import { volumeShape } from "../../../src/cluster/volumes/foreign.ts";
+import { volumeShape } from "../../../src/formats/secrets/external-volumes.ts";
 import { type ApiServer, openApiServer } from "../../fixtures/api-server.ts";
 import { memoryStore } from "../../fixtures/memory-store.ts";
 import { canRunLab, part } from "../../fixtures/parts.ts";

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import type { SavedClaim } from "../../../src/cluster/backup/files/contents.ts";
+import type { SavedClaim } from "../../../src/formats/backup/contents.ts";
 import { get } from "../../../src/clients/kubernetes/model/read.ts";
 import { PersistentVolumeClaims, PersistentVolumes } from "../../../src/clients/kubernetes/model/storage.ts";
 import { createObject, patchObject } from "../../../src/clients/kubernetes/model/write.ts";

@@ -6,7 +6,7 @@ import { labControl, type LabControl } from "../../../src/lab/daemon/control-cli
 import { type ControlHandlers, serveControl } from "../../../src/lab/daemon/control-server.ts";
 import { createMachineControls } from "../../../src/lab/daemon/machine-controls.ts";
 import { SettingsFile } from "../../../src/lab/daemon/settings-file.ts";
-import type { LabSettings } from "../../../src/lab/daemon/settings.ts";
+import type { LabSettings } from "../../../src/formats/lab-settings.ts";
 import { createSystemHandlers } from "../../../src/lab/daemon/system-handlers.ts";
 import { listSystems } from "../../../src/lab/daemon/systems.ts";
 import { labFolders, type LabFolders } from "../../../src/lab/folders.ts";

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vit
 import { describePlaceholder } from "../../../src/cluster/config/platform-inputs.ts";
 import { createPublishHost } from "../../../src/features/publish/publish-target.ts";
 import { parseImageName } from "../../../src/clients/registry/image-name.ts";
-import { homeOf } from "../../../src/cluster/infrastructure/home.ts";
+import { homeOf } from "../../../src/formats/home/paths.ts";
 import { pushPlaceholder } from "../../../src/cluster/platform/prepare-platform.ts";
 import { resolveSiteBase } from "../../../src/features/publish/build-release.ts";
 import { findHugo } from "../../../src/features/publish/build/find-hugo.ts";

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { readBaseImage } from "../../../src/clients/registry/base-image.ts";
 import { buildRelease } from "../../../src/features/publish/build-release.ts";
-import { LAYOUT } from "../../../src/features/publish/release.ts";
+import { LAYOUT } from "../../../src/formats/site-lock.ts";
 import { checkSource } from "../../../src/features/publish/source/check-source.ts";
 import { canRunLab, part } from "../../fixtures/parts.ts";
 import { SiteSource } from "../../fixtures/site-source.ts";

@@ -1,6 +1,6 @@
 import pMap from "p-map";
 import { documents } from "../../../src/cli/documents.ts";
-import type { HeldVolume } from "../../../src/cluster/backup/files/contents.ts";
+import type { HeldVolume } from "../../../src/formats/backup/contents.ts";
 import type { CastleCommand } from "../castle-command.ts";
 import { checkRestoredData } from "./restored-data.ts";
 import { listClaims, readStatus, type Writer } from "./writers.ts";

@@ -2,7 +2,7 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { vi } from "vitest";
 import { parseAllDocuments } from "yaml";
-import { QEMU_TAG } from "../../../src/clients/machines/proxmox/virtual-machine.ts";
+import { QEMU_TAG } from "../../../src/formats/proxmox/tags.ts";
 import { LAB_KERNEL_ARGS } from "../../../src/parts/vm-catalogue.ts";
 import { buildVmImage } from "../../../src/parts/vm-imager.ts";
 import { DISK_FILE } from "../../../src/parts/vm-images.ts";

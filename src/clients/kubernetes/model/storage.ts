@@ -10,6 +10,7 @@ import {
   text,
   type LabelSelector,
 } from "./meta.ts";
+import { volumeSpecShape } from "../../../formats/secrets/external-volumes.ts";
 
 export const PersistentVolumeClaims = defineKind("v1", "PersistentVolumeClaim", {
   spec: struct({
@@ -22,28 +23,6 @@ export const PersistentVolumeClaims = defineKind("v1", "PersistentVolumeClaim", 
   status: struct({ phase: text, capacity: z.object({ storage: optionalText }).optional() }),
 });
 export type PersistentVolumeClaim = ObjectOf<typeof PersistentVolumeClaims>;
-
-const termShape = z.looseObject({
-  matchExpressions: z.array(z.looseObject({ values: z.array(z.string()).optional() })).optional(),
-});
-
-/** Keeps every field and adds none, because castle saves the spec of a volume to create it in another cluster. */
-export const volumeSpecShape = z
-  .looseObject({
-    storageClassName: z.string(),
-    persistentVolumeReclaimPolicy: z.string(),
-    claimRef: z.object({ namespace: z.string(), name: z.string(), uid: z.string() }).partial(),
-    nodeAffinity: z.object({ required: z.object({ nodeSelectorTerms: z.array(termShape) }) }),
-    csi: z.looseObject({
-      driver: z.string(),
-      volumeHandle: z.string(),
-      volumeAttributes: z.record(z.string(), z.string()).optional(),
-    }),
-    nfs: z.looseObject({ server: z.string() }),
-    iscsi: z.looseObject({ targetPortal: z.string() }),
-    local: z.looseObject({ path: z.string() }),
-  })
-  .partial();
 
 type VolumeSpec = z.infer<typeof volumeSpecShape>;
 

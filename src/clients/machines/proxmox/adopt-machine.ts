@@ -6,7 +6,7 @@ import { describeShape, shortenShape } from "./inheritance/describe.ts";
 import type { LiveMachine } from "./machine-changes.ts";
 import { findCard, parseParts, readDiskSize, readStorage } from "./option-parts.ts";
 import type { MachineOptions } from "./proxmox-client.ts";
-import { QEMU_TAG } from "./virtual-machine.ts";
+import { QEMU_TAG } from "../../../formats/proxmox/tags.ts";
 
 /** Describes an existing machine in the keys of castle.yaml. */
 export function describeMachine(node: NodeCards, { vmid, host, tags, current }: LiveMachine): FoundMachine {

@@ -18,7 +18,8 @@ import { compareMachine, type LiveMachine, readMachine } from "./machine-changes
 import { findConflicts } from "./machine-settings.ts";
 import { listOptionFaults, type OptionAccess, readOptionAccess } from "./option-faults.ts";
 import { findCard } from "./option-parts.ts";
-import { ADOPTED_TAG, joinTags, ownershipTag } from "./ownership.ts";
+import { ADOPTED_TAG, ownershipTag } from "../../../formats/proxmox/tags.ts";
+import { joinTags } from "./ownership.ts";
 import { type ApiAccess, ProxmoxClient, withProxmox } from "./proxmox-client.ts";
 import { listSnapshots } from "./snapshots.ts";
 

@@ -3,6 +3,7 @@ import { findCard, formatParts, parseParts } from "./option-parts.ts";
 import { parseTags } from "./ownership.ts";
 import type { MachineOptions } from "./proxmox-client.ts";
 import type { Setting } from "./setting.ts";
+import { DEVICE_TAG } from "../../../formats/proxmox/tags.ts";
 
 interface DeviceKind {
   readonly attribute: string;
@@ -34,8 +35,6 @@ const KINDS: readonly DeviceKind[] = [
     list: ({ usb }) => usb.map((device) => ({ ...device })),
   },
 ];
-
-const DEVICE_TAG = /^castle\.((?:net|hostpci|usb)\d+)\./;
 
 /** The tags of a new machine's devices. */
 export function listDeviceTags(node: CastleNode): readonly string[] {

@@ -1,7 +1,8 @@
 import { isIP } from "node:net";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { parseEndpoint } from "./failover.ts";
-import { type EndpointAccess, type KnownHost, readKnownHosts, saveKnownHosts } from "./known-hosts.ts";
+import { type EndpointAccess, readKnownHosts, saveKnownHosts } from "./known-hosts.ts";
+import type { KnownHost } from "../../../formats/home/known-hosts.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
 import { ClusterStatusResponse, InterfacesResponse, NodesResponse } from "./proxmox-responses.ts";
 

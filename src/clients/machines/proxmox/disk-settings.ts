@@ -3,7 +3,8 @@ import { hasAdoptedMachine } from "../../../spec/adoption.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
 import { defineCloudInitDrive, isCloudInitDrive } from "./cloud-init.ts";
 import { parseParts, readDiskSize, readStorage } from "./option-parts.ts";
-import { ADOPTED_TAG, INHERITED_TAG, joinTags, parseTags } from "./ownership.ts";
+import { ADOPTED_TAG, INHERITED_TAG, SLOTS_TAG } from "../../../formats/proxmox/tags.ts";
+import { joinTags, parseTags } from "./ownership.ts";
 import type { MachineOptions } from "./proxmox-client.ts";
 import { defineOption, definePart, type MachineSpec, setOption, type Setting } from "./setting.ts";
 import { DATA_SERIAL, type Disk, EFI_DISK, listDisks, SYSTEM_DISK, TPM_DISK } from "./virtual-machine.ts";
@@ -11,8 +12,6 @@ import { findStorageSlot, specifyStorageDisk } from "./storage/disk.ts";
 import { STORAGE_WWN } from "../../../spec/identity.ts";
 import { known } from "../../../spec/known.ts";
 
-/** Followed by the slots of adopted disks in the order of `disks`, as in castle.disks.virtio1.scsi2. */
-const SLOTS_TAG = "castle.disks.";
 export const DATA_SLOTS = Array.from({ length: 30 }, (_, index) => `scsi${index + 1}`);
 
 export function defineDisks({ node, connection }: MachineSpec, options: MachineOptions): readonly Setting[] {

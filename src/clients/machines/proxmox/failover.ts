@@ -6,7 +6,8 @@ import { buildConnector } from "undici";
 import { abortAfter } from "../../../support/abort-after.ts";
 import { connectFirst } from "../../../support/connect-first.ts";
 import type { EndpointTrust, ProxmoxConnection } from "./connection.ts";
-import { type EndpointAccess, type KnownHost, readKnownHosts } from "./known-hosts.ts";
+import { type EndpointAccess, readKnownHosts } from "./known-hosts.ts";
+import type { KnownHost } from "../../../formats/home/known-hosts.ts";
 import { connectionFailure } from "./proxmox-failure.ts";
 
 /*

@@ -8,7 +8,7 @@ import { isCloudInitDrive } from "./cloud-init.ts";
 import { findDataDisks, findSystemDisk } from "./disk-settings.ts";
 import { listSettings } from "./machine-settings.ts";
 import { findCard, parseParts } from "./option-parts.ts";
-import { ownershipTag } from "./ownership.ts";
+import { ownershipTag } from "../../../formats/proxmox/tags.ts";
 import type { MachineOptions, ProxmoxClient, ProxmoxQuery } from "./proxmox-client.ts";
 import type { MachineSpec } from "./setting.ts";
 import { findStorageSlot } from "./storage/disk.ts";

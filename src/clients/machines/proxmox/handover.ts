@@ -7,10 +7,10 @@ import { readMachine } from "./machine-changes.ts";
 import { assertTaggable } from "./machine-guards.ts";
 import { assertMachinesReachable } from "./offline-hosts.ts";
 import { findCard } from "./option-parts.ts";
-import { ADOPTED_TAG, INHERITED_TAG, joinTags, ownershipTag } from "./ownership.ts";
+import { ADOPTED_TAG, INHERITED_TAG, ownershipTag, QEMU_TAG } from "../../../formats/proxmox/tags.ts";
+import { joinTags } from "./ownership.ts";
 import type { ProxmoxQuery } from "./proxmox-client.ts";
 import { listUntagged } from "./resource-pool.ts";
-import { QEMU_TAG } from "./virtual-machine.ts";
 
 /* A machine is taken over and handed back by its tags alone, which a running guest does not notice. */
 

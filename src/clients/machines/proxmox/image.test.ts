@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { isImageOf } from "./image.ts";
+import { isImageOf } from "../../../formats/proxmox/image-name.ts";
 
 describe("isImageOf", () => {
   it("recognizes the cluster's own images of any version", () => {

@@ -1,8 +1,9 @@
 import { hasAdoptedMachine } from "../../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../../spec/castle.ts";
-import { IMAGE_FORMAT, locateDiskImage } from "../../talos/schematic.ts";
+import { locateDiskImage } from "../../talos/schematic.ts";
 import { IMAGE_TYPE, imageKey } from "../address.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
+import { imageVolumes } from "../../../formats/proxmox/image-name.ts";
 
 /** A disk image on one host, used to create the machines there. */
 export interface TalosImage {
@@ -17,9 +18,6 @@ export interface TalosImage {
 
 /** Long enough for three hosts to download 400 MB each over a shared 1 Mbit/s link. */
 export const IMAGE_DOWNLOAD_TIMEOUT_S = 3 * 3600;
-
-/** The file extension that earlier versions of castle used. */
-const EARLIER_FORMAT = "raw";
 
 export function talosImage(
   castle: Castle,
@@ -38,12 +36,6 @@ export function listImages(castle: Castle): readonly TalosImage[] {
   return [...new Map(images.map((image) => [image.key, image])).values()];
 }
 
-/** The possible volume IDs of the image, with the current format first. */
-export function imageVolumes({ baseName }: TalosImage, imageDatastore: string): readonly [string, string] {
-  const volume = `${imageDatastore}:import/${baseName}`;
-  return [`${volume}.${IMAGE_FORMAT}`, `${volume}.${EARLIER_FORMAT}`];
-}
-
 /** The images that their hosts still have to download. */
 export async function findMissingImages(
   client: ProxmoxClient,
@@ -59,12 +51,4 @@ export async function findMissingImages(
     );
   });
   return (await Promise.all(missing)).flat();
-}
-
-/** Whether a volume is one of this cluster's images, of any version. */
-export function isImageOf(castle: string, volume: string): boolean {
-  const match = /:import\/talos-v\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?-[0-9a-f]{12}-(.+)\.(?:qcow2|raw)$/.exec(
-    volume,
-  );
-  return match?.[1] === castle;
 }

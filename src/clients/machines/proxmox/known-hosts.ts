@@ -1,25 +1,12 @@
 import { dirname } from "node:path";
-import { z } from "zod";
 import { ignoreInGit } from "../../../support/git-ignore.ts";
 import { tryReadJson } from "../../../support/json.ts";
 import { sha256 } from "../../../support/sha256.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
 import type { ProxmoxConnection } from "./connection.ts";
-
-const KnownHost = z.object({
-  name: z.string(),
-  address: z.union([z.ipv4(), z.ipv6()]),
-  port: z.int().min(1).max(65_535),
-  /** SHA-256 of its certificate, AA:BB:… */
-  fingerprint: z.string(),
-});
-
-/** Where a host of the Proxmox cluster serves the API, as the endpoint reported it. */
-export type KnownHost = z.infer<typeof KnownHost>;
+import { KnownHost, HostsFile } from "../../../formats/home/known-hosts.ts";
 
 export type EndpointAccess = Pick<ProxmoxConnection, "endpoint" | "trust" | "hostsFile">;
-
-const HostsFile = z.object({ source: z.string(), hosts: z.array(KnownHost) });
 
 /** The file is a cache: one that is missing or damaged has no hosts. */
 export async function readKnownHosts(access: EndpointAccess): Promise<readonly KnownHost[]> {

@@ -1,6 +1,6 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { contentOf, FILE_STORAGES } from "./datastore-faults.ts";
-import { isImageOf } from "./image.ts";
+import { isImageOf } from "../../../formats/proxmox/image-name.ts";
 import { listLeftovers } from "./leftover-volumes.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
 import type { ProxmoxQuery } from "./proxmox-client.ts";

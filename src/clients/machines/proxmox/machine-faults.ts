@@ -1,7 +1,7 @@
 import { hasAdoptedMachine } from "../../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import type { PreflightFault } from "../plan.ts";
-import { ADOPTED_TAG, INHERITED_TAG, ownershipTag } from "./ownership.ts";
+import { ADOPTED_TAG, INHERITED_TAG, ownershipTag } from "../../../formats/proxmox/tags.ts";
 import { type Guest, ProxmoxClient } from "./proxmox-client.ts";
 
 /** The guests that have the ID or the name of a node, and that castle must not treat as the node's machine. */

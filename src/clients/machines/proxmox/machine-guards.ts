@@ -9,7 +9,7 @@ import { findDeletionFaults, findLockFaults } from "./machine-faults.ts";
 import { assertMachinesReachable } from "./offline-hosts.ts";
 import { findOptionFaults } from "./option-faults.ts";
 import { formatParts, parseParts } from "./option-parts.ts";
-import { ownershipTag } from "./ownership.ts";
+import { ownershipTag } from "../../../formats/proxmox/tags.ts";
 import { assertNoFaults } from "./preflight.ts";
 import { missingPrivileges, pveumLines, readTokenId } from "./privileges.ts";
 import type { Guest, MachineOptions, ProxmoxQuery } from "./proxmox-client.ts";

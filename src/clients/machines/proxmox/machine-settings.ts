@@ -5,10 +5,11 @@ import { defineDevices, dropStaleTags } from "./device-settings.ts";
 import { defineDisks, defineStorageDisk, findDiskConflicts } from "./disk-settings.ts";
 import { placeCards, readShape } from "./inheritance/layout.ts";
 import { findCard, normalizeBoolean, parseParts } from "./option-parts.ts";
-import { joinTags, machineTags, parseTags } from "./ownership.ts";
+import { joinTags, parseTags } from "./ownership.ts";
+import { machineTags, QEMU_TAG } from "../../../formats/proxmox/tags.ts";
 import type { MachineOptions } from "./proxmox-client.ts";
 import { defineOption, definePart, type MachineSpec, setOption, type Setting } from "./setting.ts";
-import { MACHINE_TYPES, QEMU_TAG, SCSI_CONTROLLER, specifyFirstCard, TPM_DISK } from "./virtual-machine.ts";
+import { MACHINE_TYPES, SCSI_CONTROLLER, specifyFirstCard, TPM_DISK } from "./virtual-machine.ts";
 import { CPU_TYPE, LIVE_OPTIONS } from "../../../spec/proxmox-options.ts";
 
 /** Everything that castle keeps in line with the spec after `virtualMachine` has created the machine. */

@@ -3,14 +3,15 @@ import type { CastleNode } from "../../../spec/castle.ts";
 import type { Machine } from "../provider.ts";
 import { readMachine } from "./machine-changes.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
-import { assertOwned, joinTags, ownershipTag } from "./ownership.ts";
+import { assertOwned, joinTags } from "./ownership.ts";
+import {
+  ownershipTag,
+  MAINTENANCE_TAG,
+  ONBOOT_TAG,
+  HOST_TAG,
+  formatHostTag,
+} from "../../../formats/proxmox/tags.ts";
 import type { ProxmoxQuery } from "./proxmox-client.ts";
-
-const MAINTENANCE_TAG = "castle.maintenance";
-/** The machine started with its host before the maintenance. */
-export const ONBOOT_TAG = "castle.onboot";
-/** Followed by the host in maintenance, because high availability moves even a stopped machine off a host that is down. */
-const HOST_TAG = `${MAINTENANCE_TAG}.`;
 
 /** Proxmox lists the tags of machines on an offline host too. A copy of a machine has its tags, but not its ID. */
 export async function listMaintenance({ castle, client, signal }: ProxmoxQuery): Promise<readonly Machine[]> {
@@ -27,10 +28,6 @@ export async function listMaintenance({ castle, client, signal }: ProxmoxQuery):
     ...machine,
     host: hosts.find((host) => machine.tags.includes(formatHostTag(host))) ?? machine.host,
   }));
-}
-
-function formatHostTag(host: string): string {
-  return `${HOST_TAG}${host.toLowerCase()}`;
 }
 
 /** One request changes the tags and `onboot`, so an interruption cannot separate them. */

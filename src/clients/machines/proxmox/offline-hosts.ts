@@ -2,7 +2,7 @@ import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import type { Machine } from "../provider.ts";
 import { isCloudInitDrive } from "./cloud-init.ts";
-import { ownershipTag } from "./ownership.ts";
+import { ownershipTag } from "../../../formats/proxmox/tags.ts";
 import type { Guest, Hosts, ProxmoxClient } from "./proxmox-client.ts";
 import type { StateResource } from "./state-file.ts";
 import { listStorageContents } from "./storage-contents.ts";

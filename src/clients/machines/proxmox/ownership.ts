@@ -5,11 +5,7 @@ import type { Machine } from "../provider.ts";
 import { findCard } from "./option-parts.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
 import type { StateResource } from "./state-file.ts";
-
-/** The tag that marks a machine as part of a cluster. castle never changes or deletes a machine without it. */
-export function ownershipTag(castle: string): string {
-  return `castle-${castle}`;
-}
+import { ownershipTag } from "../../../formats/proxmox/tags.ts";
 
 /** The machine with the node's ID, if it has the cluster's tag. */
 export function findOwnMachine<Found extends Machine>(
@@ -18,17 +14,6 @@ export function findOwnMachine<Found extends Machine>(
   node: Pick<CastleNode, "vmid">,
 ): Found | undefined {
   return machines.find(({ vmid, tags }) => vmid === node.vmid && tags.includes(ownershipTag(castle.name)));
-}
-
-/** Marks a machine that castle did not create. */
-export const ADOPTED_TAG = "castle.adopted";
-
-/** Marks a machine that castle created with the settings of an adopted one. */
-export const INHERITED_TAG = "castle.inherited";
-
-/** Sorted, because Proxmox sorts them and Terraform would see a difference otherwise. */
-export function machineTags(castle: string, node: CastleNode): readonly string[] {
-  return ["castle", ownershipTag(castle), node.role, ...(node.adopted ? [INHERITED_TAG] : [])].sort();
 }
 
 /** Proxmox hands tags out as one string, separated by semicolons (and takes commas and spaces too). */

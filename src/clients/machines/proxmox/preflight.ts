@@ -11,7 +11,7 @@ import { findLeftoverFaults } from "./leftover-volumes.ts";
 import { findDeletionFaults, findOwnershipFaults } from "./machine-faults.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
 import { findOptionFaults, mayNeedPrivileges, type OptionTarget } from "./option-faults.ts";
-import { ownershipTag } from "./ownership.ts";
+import { ownershipTag } from "../../../formats/proxmox/tags.ts";
 import {
   bridgePath,
   findOnlyPool,

@@ -3,7 +3,8 @@ import { versions } from "../../../support/versions.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { IMAGE_TYPE, MACHINE_TYPE, machineKey } from "../address.ts";
 import type { ProxmoxConnection } from "./connection.ts";
-import { IMAGE_DOWNLOAD_TIMEOUT_S, imageVolumes, listImages, type TalosImage } from "./image.ts";
+import { IMAGE_DOWNLOAD_TIMEOUT_S, listImages, type TalosImage } from "./image.ts";
+import { imageVolumes } from "../../../formats/proxmox/image-name.ts";
 import { sortedJson } from "./sorted-json.ts";
 import { virtualMachine } from "./virtual-machine.ts";
 

@@ -5,23 +5,15 @@ import { renderCloudInit } from "./cloud-init.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import { listDeviceTags } from "./device-settings.ts";
 import { talosImage } from "./image.ts";
-import {
-  JOINING_TAG,
-  type NewNode,
-  placeCards,
-  placeDisks,
-  readShape,
-  UNSHAPED_TAG,
-} from "./inheritance/layout.ts";
-import { formatUntaggedNotes, machineTags } from "./ownership.ts";
+import { JOINING_TAG, UNSHAPED_TAG, QEMU_TAG, machineTags } from "../../../formats/proxmox/tags.ts";
+import { type NewNode, placeCards, placeDisks, readShape } from "./inheritance/layout.ts";
+import { formatUntaggedNotes } from "./ownership.ts";
 import { CPU_TYPE } from "../../../spec/proxmox-options.ts";
 
 export const SCSI_CONTROLLER = "virtio-scsi-pci";
 export const SYSTEM_DISK = "scsi0";
 export const EFI_DISK = "efidisk0";
 export const TPM_DISK = "tpmstate0";
-/** Makes a lab run the machine in QEMU. It is set only when the machine is created. */
-export const QEMU_TAG = "castle.qemu";
 /** A data disk's serial number is this, followed by its position in the spec. */
 export const DATA_SERIAL = "castle-data-";
 /** The Proxmox names for them. */

@@ -1,8 +1,10 @@
 import { parseClaim } from "../../../manifests/platform/storage/layout.ts";
 import type { Report } from "../../../support/journal/step.ts";
 import { describeSize, listCopies, mergeCopies } from "./copies.ts";
-import { readRecords, removeRecord, type StoredCopy, writeRecord } from "./kept-copies.ts";
-import { isSameOrigin, type Origin } from "./origin.ts";
+import { readRecords, removeRecord, writeRecord } from "./kept-copies.ts";
+import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
+import { isSameOrigin } from "./origin.ts";
+import type { Origin } from "../../../formats/backup/origin.ts";
 import { keepsAll, planRetention, type Retention, type RetentionPlan } from "./retention.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { isDescribed, removeBackup, type StoredBackup } from "./stored-backups.ts";

@@ -9,24 +9,11 @@ import { tarStream } from "../../../clients/registry/tar-stream.ts";
 import { decryptAgeStream, encryptAgeStream } from "../../../clients/secrets/age.ts";
 import { joinChunks, splitChunks } from "../../../support/chunks.ts";
 import { Secret } from "../../../support/secret.ts";
-import { type BackupContents, type Manifest, manifestShape } from "./contents.ts";
+import { type BackupContents, type Manifest, manifestShape } from "../../../formats/backup/contents.ts";
 import { sha256 } from "../../../support/sha256.ts";
 import { damagedError } from "../../../clients/etcd/integrity.ts";
+import { ARCHIVE_FILES } from "../../../formats/backup/archive.ts";
 
-/*
- * A backup is one file: age around gzip around tar, so that `age -d -i IDENTITY FILE | tar -xz` opens it without castle.
- */
-
-const FILES = {
-  manifest: "backup.json",
-  spec: "castle.yaml",
-  /** Path in the spec → name in the archive, which has no "../" and fits into a tar header. */
-  index: "files.json",
-  secrets: "secrets.json",
-  snapshot: "etcd.snapshot",
-  /** In a scheduled backup: the spec, its files and the secrets, in an archive of the same kind. */
-  configuration: "configuration.age",
-};
 const ZLIB = { chunkSize: 256 * 1024 };
 
 type Configuration = Pick<BackupContents, "spec" | "files" | "secrets">;
@@ -47,13 +34,13 @@ export function sealBackup(
 ): Promise<Uint8Array> {
   const contents: Entries = [
     ...(configuration instanceof Uint8Array
-      ? [[FILES.configuration, Buffer.from(configuration)] as const]
+      ? [[ARCHIVE_FILES.configuration, Buffer.from(configuration)] as const]
       : packConfiguration(configuration)),
-    [FILES.snapshot, snapshot],
+    [ARCHIVE_FILES.snapshot, snapshot],
   ];
   const files = Object.fromEntries(contents.map(([name, content]) => [name, sha256(content)]));
   const whole: Manifest = { ...manifest, files };
-  const first = [FILES.manifest, Buffer.from(`${JSON.stringify(whole, undefined, 2)}\n`)] as const;
+  const first = [ARCHIVE_FILES.manifest, Buffer.from(`${JSON.stringify(whole, undefined, 2)}\n`)] as const;
   return seal([first, ...contents], recipient, Math.floor(Date.parse(manifest.taken) / 1000), onFileKey);
 }
 
@@ -85,8 +72,8 @@ async function seal(
 function packConfiguration({ spec, secrets, files }: Configuration): Entries {
   const revealed = Object.fromEntries([...secrets].map(([name, secret]) => [name, secret.reveal()]));
   return [
-    [FILES.spec, Buffer.from(spec)],
-    [FILES.secrets, Buffer.from(JSON.stringify(revealed))],
+    [ARCHIVE_FILES.spec, Buffer.from(spec)],
+    [ARCHIVE_FILES.secrets, Buffer.from(JSON.stringify(revealed))],
     ...packFiles(files),
   ];
 }
@@ -104,7 +91,7 @@ function packFiles(files: BackupContents["files"]): Entries {
   });
   const index = Object.fromEntries(entries.map(({ path, name }) => [path, name]));
   return [
-    [FILES.index, Buffer.from(`${JSON.stringify(index, undefined, 2)}\n`)],
+    [ARCHIVE_FILES.index, Buffer.from(`${JSON.stringify(index, undefined, 2)}\n`)],
     ...entries.map(({ name, bytes }) => [name, Buffer.from(bytes)] as const),
   ];
 }
@@ -120,7 +107,7 @@ export async function openBackup(
   name: string,
 ): Promise<BackupContents> {
   const files = await unpack(decrypt(sealed, identity, name), name);
-  const manifest = parse(manifestShape, files.get(FILES.manifest), name);
+  const manifest = parse(manifestShape, files.get(ARCHIVE_FILES.manifest), name);
   const takeListed = (file: string): Buffer => {
     const content = files.get(file);
     if (content === undefined || sha256(content) !== manifest.files[file]) {
@@ -129,19 +116,22 @@ export async function openBackup(
     return content;
   };
   const inner =
-    FILES.configuration in manifest.files
-      ? await unpack(decrypt(takeListed(FILES.configuration), identity, name), name)
+    ARCHIVE_FILES.configuration in manifest.files
+      ? await unpack(decrypt(takeListed(ARCHIVE_FILES.configuration), identity, name), name)
       : new Map<string, Buffer>();
   const take = (file: string) => inner.get(file) ?? takeListed(file);
   const takeEntries = (file: string) =>
     Object.entries(parse(z.record(z.string(), z.string()), take(file), name));
-  const index = FILES.index in manifest.files || inner.has(FILES.index) ? takeEntries(FILES.index) : [];
+  const index =
+    ARCHIVE_FILES.index in manifest.files || inner.has(ARCHIVE_FILES.index)
+      ? takeEntries(ARCHIVE_FILES.index)
+      : [];
   return {
     manifest,
-    spec: take(FILES.spec).toString("utf8"),
+    spec: take(ARCHIVE_FILES.spec).toString("utf8"),
     files: new Map(index.map(([path, file]) => [path, take(file)])),
-    secrets: new Map(takeEntries(FILES.secrets).map(([key, value]) => [key, new Secret(value)])),
-    snapshot: take(FILES.snapshot),
+    secrets: new Map(takeEntries(ARCHIVE_FILES.secrets).map(([key, value]) => [key, new Secret(value)])),
+    snapshot: take(ARCHIVE_FILES.snapshot),
   };
 }
 

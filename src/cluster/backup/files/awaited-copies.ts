@@ -1,8 +1,9 @@
 import { findFullerCopy, isLackedAt, listCopies, mergeCopies, nameMoved, selectHistory } from "./copies.ts";
 import { hasShrunk, nameData } from "./data-loss.ts";
-import { parseBackupName } from "./file-name.ts";
-import { readRecords, removeRecord, type StoredCopy, writeRecord } from "./kept-copies.ts";
-import { isLab, type Origin } from "./origin.ts";
+import { parseBackupName } from "../../../formats/backup/file-name.ts";
+import { readRecords, removeRecord, writeRecord } from "./kept-copies.ts";
+import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
+import { isLab, type Origin } from "../../../formats/backup/origin.ts";
 import type { BackupPlace } from "./rotated-secrets.ts";
 import { readBackups, type StoredBackup } from "./stored-backups.ts";
 

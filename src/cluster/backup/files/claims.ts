@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { Infer } from "../../../support/documents.ts";
 import { describeConsistency, remarkShape } from "./consistency.ts";
-import { type BackupVolumes, heldShape } from "./contents.ts";
+import { type BackupVolumes, heldShape } from "../../../formats/backup/contents.ts";
 
 export const claimShape = z.object({
   claim: z.string().meta({ description: "NAMESPACE/CLAIM" }),

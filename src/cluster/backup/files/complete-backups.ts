@@ -1,8 +1,10 @@
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import type { Secret } from "../../../support/secret.ts";
-import { openStoredBackup, readOrigin } from "./rotated-secrets.ts";
+import { openStoredBackup } from "./rotated-secrets.ts";
+import { readOrigin } from "../../../formats/backup/origin.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
-import { formatSidecars, isDescribed, type StoredBackup } from "./stored-backups.ts";
+import { formatSidecars } from "../../../formats/backup/sidecars.ts";
+import { isDescribed, type StoredBackup } from "./stored-backups.ts";
 
 /**
  * Reads the origin and the volumes of backups that lack the files with them: those of earlier versions of castle, and

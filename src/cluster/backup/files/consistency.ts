@@ -1,7 +1,7 @@
 import { groupBy } from "es-toolkit";
 import { z } from "zod";
 import { BACKUP_STOP_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
-import type { HeldVolume } from "./contents.ts";
+import type { HeldVolume } from "../../../formats/backup/contents.ts";
 
 /* What castle says about a snapshot that may not be the state of one moment. */
 

@@ -1,8 +1,10 @@
 import { formatBytes } from "../../../support/format.ts";
-import type { HeldVolume } from "./contents.ts";
+import type { HeldVolume } from "../../../formats/backup/contents.ts";
 import { findLastFull, hasShrunk, nameData } from "./data-loss.ts";
-import { readRecords, type StoredCopy, writeRecord } from "./kept-copies.ts";
-import { isSameOrigin, type Origin } from "./origin.ts";
+import { readRecords, writeRecord } from "./kept-copies.ts";
+import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
+import { isSameOrigin } from "./origin.ts";
+import type { Origin } from "../../../formats/backup/origin.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { isReplaced, readBackups, readFileless, type StoredBackup } from "./stored-backups.ts";
 import type { HintedMessage } from "../../../support/errors/castle-error.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { known } from "../../../spec/known.ts";
-import type { HeldVolume } from "./contents.ts";
+import type { HeldVolume } from "../../../formats/backup/contents.ts";
 import { listLosses, mergeCopies, type StoredCopy } from "./copies.ts";
 import { selectFuller } from "./data-loss.ts";
 import { planRetention } from "./retention.ts";

@@ -1,5 +1,5 @@
-import type { HeldVolume } from "./contents.ts";
-import type { StoredCopy } from "./kept-copies.ts";
+import type { HeldVolume } from "../../../formats/backup/contents.ts";
+import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
 import { measureAge } from "./order.ts";
 
 /* Compares the copies of one claim by their numbers of files and bytes. */

@@ -6,12 +6,13 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { DAY_MS, HOUR_MS } from "../../../support/units.ts";
 import { dateBackup } from "./date-backup.ts";
-import { backupFileName, originFileName } from "./file-name.ts";
+import { backupFileName, originFileName } from "../../../formats/backup/file-name.ts";
 import { readNewestBackups } from "./newest-backups.ts";
 import { selectOrdered } from "./order.ts";
 import { planRetention, type Retention } from "./retention.ts";
 import { createFolderStorage } from "../../../clients/storage/folder.ts";
-import { formatSidecars, readBackups, type StoredBackup } from "./stored-backups.ts";
+import { formatSidecars } from "../../../formats/backup/sidecars.ts";
+import { readBackups, type StoredBackup } from "./stored-backups.ts";
 
 const OWN = { cluster: "id", hypervisor: "proxmox:pve1" };
 const toDate = (day: number) => new Date(Date.UTC(2027, 0, 1) + day * DAY_MS);

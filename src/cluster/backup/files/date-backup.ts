@@ -1,16 +1,12 @@
 import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
 import type { Report } from "../../../support/journal/step.ts";
-import { readRecords, type StoredCopy, writeRecord } from "./kept-copies.ts";
+import { readRecords, writeRecord } from "./kept-copies.ts";
+import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
 import { isFromFuture, isMisdated, isMisdatedCopy, selectOrdered, sharesOrder } from "./order.ts";
-import type { Origin } from "./origin.ts";
+import type { Origin } from "../../../formats/backup/origin.ts";
 import type { BackupPlace } from "./rotated-secrets.ts";
-import {
-  formatOrigin,
-  readBackups,
-  readFileless,
-  type StoredBackup,
-  storeVerified,
-} from "./stored-backups.ts";
+import { formatOrigin } from "../../../formats/backup/sidecars.ts";
+import { readBackups, readFileless, type StoredBackup, storeVerified } from "./stored-backups.ts";
 
 const NEVER = new Date(0).toISOString();
 const UNREAD = "The earlier backups cannot be read, so this one may not be dated after them";

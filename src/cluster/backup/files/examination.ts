@@ -1,4 +1,4 @@
-import type { Drill } from "./stored-backups.ts";
+import type { Drill } from "../../../formats/backup/sidecars.ts";
 
 /** What `castle health` and the dashboard know about the backups. */
 export type BackupsExamination =

@@ -1,8 +1,8 @@
 import pMap from "p-map";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import type { Secret } from "../../../support/secret.ts";
-import { originFileName, parseBackupName, volumesFileName } from "./file-name.ts";
-import { keptFolder } from "./kept-copies.ts";
+import { originFileName, parseBackupName, volumesFileName } from "../../../formats/backup/file-name.ts";
+import { keptFolder } from "../../../formats/backup/kept-copy.ts";
 import { type BackupPlace, openStoredBackup } from "./rotated-secrets.ts";
 import { readListed } from "../../../clients/storage/listed-files.ts";
 import { PARALLEL_READS } from "./stored-backups.ts";

@@ -1,5 +1,5 @@
 import pMap from "p-map";
-import { proofFileName } from "./file-name.ts";
+import { proofFileName } from "../../../formats/backup/file-name.ts";
 import { readRecords } from "./kept-copies.ts";
 import { hasWrongDate, sortByDate } from "./order.ts";
 import { measureDistance, type Reader } from "./origin.ts";

@@ -1,6 +1,7 @@
-import { parseBackupName } from "./file-name.ts";
-import type { StoredCopy } from "./kept-copies.ts";
-import type { Origin, Reader } from "./origin.ts";
+import { parseBackupName } from "../../../formats/backup/file-name.ts";
+import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
+import type { Origin } from "../../../formats/backup/origin.ts";
+import type { Reader } from "./origin.ts";
 import type { StoredBackup } from "./stored-backups.ts";
 
 /*

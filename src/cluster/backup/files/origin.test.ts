@@ -9,7 +9,7 @@ import { Secret } from "../../../support/secret.ts";
 import { writeBackup } from "../volumes/write-backup.ts";
 import { openBackup } from "./archive.ts";
 import { completeBackups } from "./complete-backups.ts";
-import { originFileName } from "./file-name.ts";
+import { originFileName } from "../../../formats/backup/file-name.ts";
 import { isSelectable } from "./origin.ts";
 import { planRetention } from "./retention.ts";
 import { createFolderStorage } from "../../../clients/storage/folder.ts";

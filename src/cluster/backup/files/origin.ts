@@ -1,29 +1,4 @@
-import { z } from "zod";
-import type { Castle } from "../../../spec/castle.ts";
-
-export const originShape = z.object({
-  cluster: z.string().meta({ description: "The Talos cluster ID" }),
-  hypervisor: z.string().meta({ description: "lab:NAME, proxmox:HOST, or none" }),
-});
-
-/**
- * The cluster that wrote a backup. Its name is not enough, because clusters with the same name can share a location.
- * Nor is its ID, because a lab that restores the backup gets the same one.
- */
-export type Origin = Readonly<z.infer<typeof originShape>>;
-
-export function nameHypervisor({ hypervisor }: Pick<Castle, "hypervisor">): string {
-  if (hypervisor.kind === "none") return "none";
-  return hypervisor.kind === "lab" ? `lab:${hypervisor.lab}` : nameProxmox(hypervisor.endpoint);
-}
-
-export function nameProxmox(endpoint: string): string {
-  return `proxmox:${/^\w+:\/\/([^:/]+)/.exec(endpoint)?.[1]?.toLowerCase() ?? endpoint}`;
-}
-
-export function isLab({ hypervisor }: Pick<Origin, "hypervisor">): boolean {
-  return hypervisor.startsWith("lab:");
-}
+import { type Origin, isLab } from "../../../formats/backup/origin.ts";
 
 export function isSameOrigin(one: Origin | undefined, other: Origin): boolean {
   return one?.cluster === other.cluster && one.hypervisor === other.hypervisor;

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { z } from "zod";
 import type { Secret } from "../../../support/secret.ts";
 import { describeUnprotected } from "./claims.ts";
-import type { BackupVolumes } from "./contents.ts";
+import type { BackupVolumes } from "../../../formats/backup/contents.ts";
 import type { DataLoss } from "./copies.ts";
 import type { WarningEvent } from "../../../support/journal/step.ts";
 

@@ -1,9 +1,10 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { formerName, type SecretStore } from "../../../clients/secrets/store.ts";
+import { formerName } from "../../../formats/secrets/names.ts";
+import type { SecretStore } from "../../../clients/secrets/store.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { minorOf, runsKubernetes } from "../../../spec/versions.ts";
 import { type ClusterIdentity, clusterIdentity } from "../../../clients/talos/cluster-identity.ts";
-import type { BackupContents, Manifest } from "./contents.ts";
+import type { BackupContents, Manifest } from "../../../formats/backup/contents.ts";
 import { DAY_MS } from "../../../support/units.ts";
 
 /** The age at which a restore requires --allow-old. */

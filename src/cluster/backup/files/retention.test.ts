@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { mergeCopies } from "./copies.ts";
-import { backupFileName, parseBackupName } from "./file-name.ts";
+import { backupFileName, parseBackupName } from "../../../formats/backup/file-name.ts";
 import { findExpired, isLastCopy } from "./retention.ts";
 import type { StoredBackup } from "./stored-backups.ts";
 

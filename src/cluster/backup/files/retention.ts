@@ -1,9 +1,10 @@
-import type { BackupVolumes, HeldVolume } from "./contents.ts";
+import type { BackupVolumes, HeldVolume } from "../../../formats/backup/contents.ts";
 import { mergeCopies } from "./copies.ts";
 import { hasShrunk, nameData, selectFuller } from "./data-loss.ts";
-import type { StoredCopy } from "./kept-copies.ts";
+import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
 import { isMisdated, isMisdatedCopy, measureAge, sortByDate } from "./order.ts";
-import { isSameOrigin, type Origin } from "./origin.ts";
+import { isSameOrigin } from "./origin.ts";
+import type { Origin } from "../../../formats/backup/origin.ts";
 import { findLevel, isDescribed, isReplaced, type StoredBackup } from "./stored-backups.ts";
 import { DAY_MS } from "../../../support/units.ts";
 

@@ -6,7 +6,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { deriveRecipient } from "../../../clients/secrets/age.ts";
 import { Secret } from "../../../support/secret.ts";
 import { sealBackup } from "./archive.ts";
-import { backupFileName } from "./file-name.ts";
+import { backupFileName } from "../../../formats/backup/file-name.ts";
 import { openStoredBackup, writeRotationRecord } from "./rotated-secrets.ts";
 import { createFolderStorage } from "../../../clients/storage/folder.ts";
 

@@ -1,34 +1,17 @@
-import { z } from "zod";
 import { decryptAge, encryptAge } from "../../../clients/secrets/age.ts";
 import { joinKeys, splitKeys } from "../../../clients/secrets/former-keys.ts";
 import { findKeys } from "../../../clients/secrets/own-keys.ts";
-import { getAt } from "../../../spec/config-tree.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { parseJson } from "../../../support/json.ts";
 import { Secret } from "../../../support/secret.ts";
 import { openBackup } from "./archive.ts";
-import type { BackupContents } from "./contents.ts";
-import { parseBackupName } from "./file-name.ts";
-import { isSelectable, nameProxmox, type Origin, originShape } from "./origin.ts";
+import type { BackupContents } from "../../../formats/backup/contents.ts";
+import { parseBackupName } from "../../../formats/backup/file-name.ts";
+import { isSelectable } from "./origin.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { openCatalog, readCorrectedDate, storeVerified } from "./stored-backups.ts";
-import { parse } from "yaml";
-
-/*
- * A backup is never changed, so it keeps the credentials of its time. Each rotation adds a file with the new ones to
- * NAME.keys next to the backups: age around JSON, for the same recipients as the backups.
- */
-
-const recordShape = z.object({
-  at: z.iso.datetime(),
-  origin: originShape,
-  /** The times in the names of the backups that existed, although a wrong clock has dated them after `at`. */
-  alsoFor: z.array(z.string()).optional(),
-  /** Entries of the secret store, by name. */
-  secrets: z.record(z.string(), z.string()),
-});
-
-type RotationRecord = z.infer<typeof recordShape>;
+import { readOrigin } from "../../../formats/backup/origin.ts";
+import { rotationRecordShape, type RotationRecord } from "../../../formats/backup/rotation-record.ts";
 
 export interface BackupPlace {
   readonly storage: BackupStorage;
@@ -68,7 +51,7 @@ async function readRecords({ storage, castle }: BackupPlace, own: Secret) {
     const encrypted = await storage.read(`${castle}.keys/${name}`);
     // Clusters with the same name can share a location.
     const plain = encrypted && (await decryptAge(encrypted, identity).catch(() => undefined));
-    const record = recordShape.safeParse(parseJson(plain?.toString() ?? "")).data;
+    const record = rotationRecordShape.safeParse(parseJson(plain?.toString() ?? "")).data;
     if (record === undefined) continue;
     records.unshift(record);
     identity = joinKeys([...splitKeys(identity), ...findKeys(record.secrets["former-age-identities"] ?? "")]);
@@ -129,12 +112,4 @@ export async function openStoredBackup(
   const corrected = (await readCorrectedDate(storage, name).catch(ignoreFailure)) ?? taken;
   const manifest = { ...contents.manifest, taken: corrected < taken ? corrected : taken };
   return { ...contents, manifest, secrets };
-}
-
-export function readOrigin({ manifest: { castle, cluster }, spec }: BackupContents): Origin {
-  const hypervisor = getAt(parse(spec, { merge: true, uniqueKeys: false }), "hypervisor");
-  if (hypervisor === "none") return { cluster, hypervisor };
-  const [endpoint, lab] = [getAt(hypervisor, "proxmox.endpoint"), getAt(hypervisor, "lab.name")];
-  if (typeof endpoint === "string") return { cluster, hypervisor: nameProxmox(endpoint) };
-  return { cluster, hypervisor: `lab:${typeof lab === "string" ? lab : castle}` };
 }

@@ -1,25 +1,26 @@
 import pMap from "p-map";
 import { z } from "zod";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { type BackupVolumes, saveShape, volumesShape } from "./contents.ts";
-import { originFileName, parseBackupName, proofFileName, volumesFileName } from "./file-name.ts";
+import { type BackupVolumes, volumesShape } from "../../../formats/backup/contents.ts";
+import {
+  originFileName,
+  parseBackupName,
+  proofFileName,
+  volumesFileName,
+} from "../../../formats/backup/file-name.ts";
 import { readListed } from "../../../clients/storage/listed-files.ts";
 import type { BackupStorage, StoredFile } from "../../../clients/storage/storage.ts";
 import { parseJson } from "../../../support/json.ts";
 import { sortByDate } from "./order.ts";
-import { isSameOrigin, originShape } from "./origin.ts";
-
-const drillShape = z.object({
-  backup: z.string(),
-  at: z.iso.datetime(),
-  passed: z.boolean(),
-  total: z.int(),
-  /** The applications that did not start with their data. */
-  others: z.array(z.string()),
-});
-
-/** The result of `castle backup verify --apps`. */
-export type Drill = Readonly<z.infer<typeof drillShape>>;
+import { isSameOrigin } from "./origin.ts";
+import {
+  type Drill,
+  proofShape,
+  type Proof,
+  originFileShape,
+  type NewOrigin,
+  formatJson,
+} from "../../../formats/backup/sidecars.ts";
 
 export function describeDrill({ total, others }: Pick<Drill, "total" | "others">): string {
   return `${total - others.length} of ${total} applications started with their data`;
@@ -43,21 +44,6 @@ export function findLastDrill(backups: readonly StoredBackup[], name: string | u
     .toSorted((one, other) => other.at.localeCompare(one.at))[0];
 }
 
-const proofShape = z.object({
-  /** The hex SHA-256 of the verified file. */
-  sha256: z.string(),
-  at: z.iso.datetime(),
-  /** `data`: everything was read, but no cluster was started from it. Absent means `cluster`. */
-  level: z.enum(["cluster", "data"]).optional(),
-  /** The number of objects that were restored unchanged, or read. */
-  objects: z.int(),
-  /** The cluster's last drill, passed or failed. Later records repeat it, so that it outlives its backup. */
-  drill: drillShape.optional(),
-});
-
-/** The record of a successful verification. */
-export type Proof = Readonly<z.infer<typeof proofShape>>;
-
 /** The information about a backup that is available without decrypting it. */
 export interface StoredBackup {
   /** The file's name in its storage. */
@@ -72,32 +58,6 @@ export interface StoredBackup {
   readonly isFromOtherHosts?: boolean;
 }
 
-/**
- * Precedes the cluster ID in the origin file of a pinned backup. A schedule or a second computer that knows nothing of pins
- * takes the backup for another cluster's, and so keeps it too.
- */
-const PINNED = "pinned:";
-
-const originFileShape = originShape
-  .extend({
-    hasVolumes: z.boolean(),
-    /** The date of the last backup of an earlier release that its writer found. Those releases do not set it. */
-    lastUnchecked: z.iso.datetime().optional(),
-    /** Replaces the time in its name, which was in the future when a later backup began. */
-    taken: z.iso.datetime().optional(),
-    /** With `taken`: its place among the backups before that time is unknown. */
-    isMisdated: z.boolean().optional(),
-    /** As in its list of volumes, which takes another request. */
-    save: saveShape.optional(),
-  })
-  .transform((origin): typeof origin & { readonly isPinned?: boolean } =>
-    origin.cluster.startsWith(PINNED)
-      ? { ...origin, cluster: origin.cluster.slice(PINNED.length), isPinned: true }
-      : origin,
-  );
-
-type NewOrigin = Omit<z.infer<typeof originFileShape>, "hasVolumes">;
-
 /** Whether it is known who wrote the backup, and which volumes it has. */
 export function isDescribed({ origin, volumes }: StoredBackup): boolean {
   return origin !== undefined && (!origin.hasVolumes || volumes !== undefined);
@@ -106,31 +66,6 @@ export function isDescribed({ origin, volumes }: StoredBackup): boolean {
 /** Whether it has data that the owner has overwritten since. It is never the newest backup, nor a claim's newest copy. */
 export function isReplaced({ origin }: { readonly origin?: Pick<NewOrigin, "save"> | undefined }): boolean {
   return origin?.save?.isReplaced === true;
-}
-
-const formatJson = (value: object) => Buffer.from(`${JSON.stringify(value, undefined, 2)}\n`);
-
-/** The unencrypted files next to a backup, by name. */
-export function formatSidecars(
-  name: string,
-  origin: NewOrigin,
-  volumes: BackupVolumes | undefined,
-): readonly (readonly [string, Buffer])[] {
-  // A reason may quote a pod's output or the names of its files.
-  const missing = volumes?.missing.map((gap) => ({ ...gap, reason: "see backup.json in the backup" }));
-  return [
-    ...(volumes === undefined ? [] : [[volumesFileName(name), formatJson({ ...volumes, missing })] as const]),
-    formatOrigin(name, { ...origin, hasVolumes: volumes !== undefined, save: volumes?.save }),
-  ];
-}
-
-export function formatOrigin(
-  name: string,
-  origin: z.infer<typeof originFileShape>,
-): readonly [name: string, content: Buffer] {
-  const { isPinned, ...fields } = origin;
-  const cluster = isPinned === true ? `${PINNED}${origin.cluster}` : origin.cluster;
-  return [originFileName(name), formatJson({ ...fields, cluster })];
 }
 
 export const PARALLEL_READS = 16;

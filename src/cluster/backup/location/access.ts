@@ -1,26 +1,9 @@
 import { z } from "zod";
 import type { SecretStore } from "../../../clients/secrets/store.ts";
 import { readReplaceableRecord } from "../../../clients/secrets/record.ts";
-import { sshKeysShape } from "../../../clients/storage/sftp/keys.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import type { CastleContext, HostContext } from "../../context/context.ts";
-
-export const accessShape = z.object({
-  endpoint: z.string(),
-  region: z.string(),
-  accessKey: z.string(),
-  secretKey: z.string(),
-  /** PEM of a private certificate authority. */
-  authority: z.string().optional(),
-});
-
-/** The S3 server and its key, as the secret `backup-credentials` has them. */
-export type S3Access = z.infer<typeof accessShape>;
-
-/** `endpoint` is sftp://USER@HOST:PORT. */
-export const sftpAccessShape = sshKeysShape.extend({ endpoint: z.string() });
-export type SftpAccess = z.infer<typeof sftpAccessShape>;
-export type ScheduleAccess = S3Access | SftpAccess;
+import { accessShape, sftpAccessShape, type ScheduleAccess } from "../../../formats/secrets/backup-access.ts";
 
 /** Without it, castle asks for the key in the environment, and stores that. */
 export function readStoredAccess(store: Pick<SecretStore, "get">): Promise<ScheduleAccess | undefined> {

@@ -11,9 +11,10 @@ import { writeFileAtomic } from "../../../support/write-file.ts";
 import type { SftpAddress } from "../../../clients/storage/sftp/address.ts";
 import { readLoginFailure } from "../../../clients/storage/sftp/connection.ts";
 import { createSftpStorage } from "../../../clients/storage/sftp/sftp.ts";
-import { readStoredAccess, type SftpAccess } from "./access.ts";
-import { sshKeysShape } from "../../../clients/storage/sftp/keys.ts";
-import { castleHome, homeOf } from "../../infrastructure/home.ts";
+import { readStoredAccess } from "./access.ts";
+import { type SftpAccess, sshKeysShape } from "../../../formats/secrets/backup-access.ts";
+import { castleHome } from "../../infrastructure/home.ts";
+import { homeOf } from "../../../formats/home/paths.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { findPublicKey, readUserKeys, setUpSftp } from "./sftp-login.ts";
 

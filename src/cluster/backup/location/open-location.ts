@@ -1,6 +1,6 @@
 import { createFolderStorage } from "../../../clients/storage/folder.ts";
 import { parseSftpAddress } from "../../../clients/storage/sftp/address.ts";
-import type { SshKeys } from "../../../clients/storage/sftp/keys.ts";
+import type { SshKeys } from "../../../formats/secrets/backup-access.ts";
 import { createSftpStorage } from "../../../clients/storage/sftp/sftp.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import type { CastleContext, HostContext } from "../../context/context.ts";

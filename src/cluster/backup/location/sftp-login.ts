@@ -14,8 +14,7 @@ import {
   type SftpLogin,
 } from "../../../clients/storage/sftp/connection.ts";
 import { createSftpStorage } from "../../../clients/storage/sftp/sftp.ts";
-import type { SftpAccess } from "./access.ts";
-import { type SshKeys, sshKeysShape } from "../../../clients/storage/sftp/keys.ts";
+import { type SftpAccess, type SshKeys, sshKeysShape } from "../../../formats/secrets/backup-access.ts";
 import type { CastleContext, HostContext } from "../../context/context.ts";
 
 const locateSshFile = ({ env }: HostContext, name: string) => join(env["HOME"] || homedir(), ".ssh", name);

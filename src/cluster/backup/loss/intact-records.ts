@@ -1,5 +1,5 @@
 import { ignoreFailure } from "../../../support/errors/failure.ts";
-import type { SecretName } from "../../../clients/secrets/store.ts";
+import type { SecretName } from "../../../formats/secrets/names.ts";
 import { readSavedProtection } from "../take/protection.ts";
 import { readSavedVolumes } from "../restore/external-volumes.ts";
 import { listAwaitedClaims } from "../restore/saved-claims.ts";

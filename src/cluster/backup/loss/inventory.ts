@@ -9,7 +9,8 @@ import {
   listSystemMounts,
   type NodeFolder,
 } from "../../volumes/host-folders.ts";
-import { type LocatedVolume, locateVolumes } from "../../volumes/locations.ts";
+import type { LocatedVolume } from "../../../formats/home/volume-record.ts";
+import { locateVolumes } from "../../volumes/locations.ts";
 
 /** The data that Kubernetes knows of. */
 export interface Inventory {

@@ -6,7 +6,7 @@ import { castle, fakeTerminal } from "../../../../test/fixtures/cli-context.ts";
 import { memoryStore } from "../../../../test/fixtures/memory-store.ts";
 import { parseProxmoxCastle } from "../../../../test/fixtures/proxmox-castle.ts";
 import { StubApi } from "../../../../test/fixtures/stub-api.ts";
-import { backupFileName, volumesFileName } from "../files/file-name.ts";
+import { backupFileName, volumesFileName } from "../../../formats/backup/file-name.ts";
 import { openBackupStorage } from "../open-storage.ts";
 import { loadCastle } from "../../config/spec-file.ts";
 import { describeEffects, hasEffect, listWipes, type Partition } from "../../infrastructure/effects.ts";

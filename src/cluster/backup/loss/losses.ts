@@ -7,7 +7,8 @@ import { findExtraDisks, listAdoptedDisks } from "../../infrastructure/data-disk
 import type { ChangePlan } from "../../plan/change-plan.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
 import { getAt } from "../../../spec/config-tree.ts";
-import { hasUnknownLabels, isBelow, isLostWith, type LocatedVolume } from "../../volumes/locations.ts";
+import { hasUnknownLabels, isBelow, isLostWith } from "../../volumes/locations.ts";
+import type { LocatedVolume } from "../../../formats/home/volume-record.ts";
 import type { HostFolder } from "../../volumes/host-folders.ts";
 import { DISK_PATH } from "../../../manifests/platform/storage/layout.ts";
 import { type DiskLayout, listSurvivingMounts, losesKeys, readLayouts } from "./disk-layout.ts";

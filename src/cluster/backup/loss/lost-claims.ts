@@ -1,5 +1,5 @@
 import pMap from "p-map";
-import type { SavedClaim } from "../files/contents.ts";
+import type { SavedClaim } from "../../../formats/backup/contents.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { Nodes } from "../../../clients/kubernetes/model/core.ts";
 import { list } from "../../../clients/kubernetes/model/read.ts";
@@ -12,9 +12,11 @@ import type { Castle } from "../../../spec/castle.ts";
 import { INSTANCE } from "../volumes/claims/base-backup.ts";
 import { nameSaved, readDefinitions } from "../volumes/claims/definitions.ts";
 import { findNesting } from "../volumes/claims/overlap.ts";
-import { listRecoveries, type Recovery, type RecoveryHold } from "../volumes/holds.ts";
+import { listRecoveries, type RecoveryHold } from "../volumes/holds.ts";
+import type { Recovery } from "../../../formats/cluster/hold.ts";
 import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
-import { type LocatedVolume, locateVolumes } from "../../volumes/locations.ts";
+import type { LocatedVolume } from "../../../formats/home/volume-record.ts";
+import { locateVolumes } from "../../volumes/locations.ts";
 import { findDatabase, surveyClaims } from "../volumes/selection.ts";
 
 /** A claim whose volume may lack its data. `chooseSnapshots` decides what it gets. */

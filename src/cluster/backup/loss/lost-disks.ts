@@ -1,4 +1,4 @@
-import type { HeldVolume } from "../files/contents.ts";
+import type { HeldVolume } from "../../../formats/backup/contents.ts";
 import { isLastCopy } from "../files/retention.ts";
 import { addStoredAccess } from "../location/access.ts";
 import { listWithinTimeout } from "../find-backups.ts";

@@ -1,13 +1,12 @@
 import { access, constants, readFile } from "node:fs/promises";
-import { z } from "zod";
-import type { BackupVolumes } from "../files/contents.ts";
+import type { BackupVolumes } from "../../../formats/backup/contents.ts";
 import { addStoredAccess } from "../location/access.ts";
 import { listWithinTimeout } from "../find-backups.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { openSecretStore } from "../../secrets/secret-store.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
-import { homeOf } from "../../infrastructure/home.ts";
+import { homeOf } from "../../../formats/home/paths.ts";
 import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
 import type { Infrastructure } from "../../infrastructure/infrastructure.ts";
 import { abortAfter } from "../../../support/abort-after.ts";
@@ -16,21 +15,13 @@ import { writeFileAtomic } from "../../../support/write-file.ts";
 import { STORAGE_CLASS } from "../../../manifests/platform/storage/layout.ts";
 import {
   type LocatedVolume,
-  locatedVolumeShape,
-  locateVolumes,
-  type VolumeList,
-} from "../../volumes/locations.ts";
+  volumeRecordShape,
+  type VolumeRecord,
+} from "../../../formats/home/volume-record.ts";
+import { locateVolumes, type VolumeList } from "../../volumes/locations.ts";
 import { examineFolders } from "../save/examine-folders.ts";
 import { queryInventory } from "./inventory.ts";
 
-const recordShape = z.object({
-  at: z.string(),
-  volumes: z.array(locatedVolumeShape).readonly(),
-  /** `stopped`: no other data can have come since. `wiped`: a command has saved it, or was allowed to lose it. */
-  state: z.enum(["stopped", "wiped"]).optional(),
-});
-
-type VolumeRecord = z.infer<typeof recordShape>;
 type RecordRun = Pick<CastleRun, "home" | "infrastructure" | "store" | "now" | "signal">;
 
 /** Milliseconds: the record must not delay a command whose cluster does not respond. */
@@ -66,7 +57,7 @@ export async function readRecordedState(context: CastleContext): Promise<VolumeR
 }
 
 async function readRecord(home: CastleRun["home"]): Promise<VolumeRecord | undefined> {
-  return recordShape.safeParse(parseJson(await readFile(home.volumes, "utf8").catch(() => ""))).data;
+  return volumeRecordShape.safeParse(parseJson(await readFile(home.volumes, "utf8").catch(() => ""))).data;
 }
 
 function writeRecord({ home }: RecordRun, record: VolumeRecord): Promise<void> {

@@ -1,11 +1,11 @@
 import { posix } from "node:path";
 import { endWaiting } from "../files/awaited-copies.ts";
 import { completeBackups } from "../files/complete-backups.ts";
-import type { BackupContents } from "../files/contents.ts";
+import type { BackupContents } from "../../../formats/backup/contents.ts";
 import { listCopies, noteRestore } from "../files/copies.ts";
 import { isMisdatedCopy, putMisdatedLast } from "../files/order.ts";
-import { describeOrigin, isSameOrigin, nameHypervisor, type Origin } from "../files/origin.ts";
-import { readOrigin } from "../files/rotated-secrets.ts";
+import { describeOrigin, isSameOrigin } from "../files/origin.ts";
+import { nameHypervisor, type Origin, readOrigin } from "../../../formats/backup/origin.ts";
 import { createSnapshotApi } from "../../../clients/etcd/objects.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { isReplaced, readBackups, type StoredBackup } from "../files/stored-backups.ts";
@@ -26,7 +26,8 @@ import type { Api } from "../../../clients/kubernetes/model/read.ts";
 import { readSecrets } from "../take/create-backup.ts";
 import { parseHistory } from "../take/read-etcd.ts";
 import type { RecoveryRun } from "./recovery-run.ts";
-import { formerName, type SecretStore } from "../../../clients/secrets/store.ts";
+import { formerName } from "../../../formats/secrets/names.ts";
+import type { SecretStore } from "../../../clients/secrets/store.ts";
 import { clusterIdentity } from "../../../clients/talos/cluster-identity.ts";
 import { type Copies, listClaimsOf, type OpenCopies } from "../volumes/claims/copies.ts";
 import type { Copy } from "../volumes/claims/volume-content.ts";
@@ -35,7 +36,7 @@ import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import { locateDataFolder } from "../location/folder.ts";
 import { openRestoreSource } from "./open-repository.ts";
 import { findKeySource, openClaimSource } from "./claim-source.ts";
-import type { StoredCopy } from "../files/kept-copies.ts";
+import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
 
 /**
  * Opens each backup once.

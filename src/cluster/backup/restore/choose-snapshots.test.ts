@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { savedClaimShape, type WalArchive } from "../files/contents.ts";
+import { savedClaimShape, type WalArchive } from "../../../formats/backup/contents.ts";
 import { createFolderStorage } from "../../../clients/storage/folder.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { assertRestorePlanned, isDestructive } from "../../infrastructure/effects.ts";

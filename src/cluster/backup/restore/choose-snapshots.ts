@@ -1,4 +1,4 @@
-import type { WalArchive } from "../files/contents.ts";
+import type { WalArchive } from "../../../formats/backup/contents.ts";
 import { findFullerCopy } from "../files/copies.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../support/errors/failure.ts";

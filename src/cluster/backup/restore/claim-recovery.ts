@@ -1,4 +1,4 @@
-import type { SavedClaim } from "../files/contents.ts";
+import type { SavedClaim } from "../../../formats/backup/contents.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";

@@ -1,4 +1,3 @@
-import { z } from "zod";
 import { runStep } from "../../../support/journal/step.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { listPath } from "../../../clients/kubernetes/model/kind.ts";
@@ -16,19 +15,15 @@ import {
   readClusterUid,
   selectExternal,
   toPortable,
-  type VolumeObject,
-  volumeShape,
 } from "../../volumes/foreign.ts";
+import {
+  type VolumeObject,
+  savedVolumesShape,
+  type SavedVolumes,
+} from "../../../formats/secrets/external-volumes.ts";
 import { queryRunningCluster, withApiRetry } from "../../infrastructure/cluster-access.ts";
 import { markClaimsUnknown, saveClaims } from "./saved-claims.ts";
 import { type ReadingRun, readIntactRecord } from "../../../clients/secrets/record.ts";
-
-const savedShape = z.object({
-  /** The UID of the cluster that has these volumes. Only there does a missing volume mean that it was deleted. */
-  cluster: z.string().optional(),
-  volumes: z.array(volumeShape),
-});
-type Saved = z.infer<typeof savedShape>;
 
 type StoreRun = Pick<RestoringRun, "store" | "signal">;
 
@@ -129,12 +124,12 @@ function describeVolumes(volumes: readonly VolumeObject[]): string {
 }
 
 /** @throws CastleError secrets/unreadable */
-export async function readSavedVolumes({ store }: ReadingRun): Promise<Saved> {
+export async function readSavedVolumes({ store }: ReadingRun): Promise<SavedVolumes> {
   const more = ". If the cluster is running, castle up then records its current volumes";
-  return (await readIntactRecord(store, "external-volumes", savedShape, more)) ?? { volumes: [] };
+  return (await readIntactRecord(store, "external-volumes", savedVolumesShape, more)) ?? { volumes: [] };
 }
 
-async function writeSaved({ store }: StoreRun, saved: Saved): Promise<boolean> {
+async function writeSaved({ store }: StoreRun, saved: SavedVolumes): Promise<boolean> {
   const text = JSON.stringify(saved);
   if ((await store.get("external-volumes"))?.reveal() === text) return false;
   await store.put({ "external-volumes": new Secret(text) });

@@ -1,5 +1,5 @@
 import { posix } from "node:path";
-import type { HeldVolume, SavedClaim } from "../files/contents.ts";
+import type { HeldVolume, SavedClaim } from "../../../formats/backup/contents.ts";
 import { findFullerCopy } from "../files/copies.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { readBackups } from "../files/stored-backups.ts";

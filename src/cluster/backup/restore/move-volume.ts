@@ -7,7 +7,7 @@ import {
 } from "../../../clients/kubernetes/model/storage.ts";
 import { createObject } from "../../../clients/kubernetes/model/write.ts";
 import { listStorageNodes } from "../../../spec/workload-nodes.ts";
-import { volumeShape } from "../../volumes/foreign.ts";
+import { volumeShape } from "../../../formats/secrets/external-volumes.ts";
 import {
   bindVolume,
   deleteVolume,
@@ -15,10 +15,11 @@ import {
   listPersistentVolumes,
   selectByClaim,
 } from "../../volumes/persistent-volumes.ts";
-import type { SavedClaim } from "../files/contents.ts";
+import type { SavedClaim } from "../../../formats/backup/contents.ts";
 import { ignoreInFlux } from "../volumes/claims/data-sources.ts";
 import { renewDefinition } from "../volumes/claims/definitions.ts";
-import type { Recovery, RecoveryHold } from "../volumes/holds.ts";
+import type { Recovery } from "../../../formats/cluster/hold.ts";
+import type { RecoveryHold } from "../volumes/holds.ts";
 import type { RecoverySession } from "./recovery-session.ts";
 
 /** The hold of a claim that gets another node or class. A folder keeps its path, so that a repeated restore finds it. */

@@ -4,7 +4,7 @@ import type { Secret } from "../../../support/secret.ts";
 import { type VolumeRepository, assertRepositoryOpens, selectKey } from "../volumes/repository.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { reachFromPods } from "../../infrastructure/infrastructure.ts";
-import type { BackupContents, HeldVolume } from "../files/contents.ts";
+import type { BackupContents, HeldVolume } from "../../../formats/backup/contents.ts";
 import { splitKeys } from "../../../clients/secrets/former-keys.ts";
 import { volumePath } from "../../../manifests/platform/storage/layout.ts";
 import { parseHeldClaim } from "./place-volumes.ts";

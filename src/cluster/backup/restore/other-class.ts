@@ -1,10 +1,10 @@
 import { find } from "../../../clients/kubernetes/model/read.ts";
 import { PersistentVolumes, StorageClasses } from "../../../clients/kubernetes/model/storage.ts";
 import { STORAGE_CLASS } from "../../../manifests/platform/storage/layout.ts";
-import type { SavedClaim } from "../files/contents.ts";
+import type { SavedClaim } from "../../../formats/backup/contents.ts";
 import { nameSaved, retainVolume } from "../volumes/claims/definitions.ts";
 import type { Mounted } from "../volumes/claims/mounts.ts";
-import type { Recovery } from "../volumes/holds.ts";
+import type { Recovery } from "../../../formats/cluster/hold.ts";
 import type { RecoverySession } from "./recovery-session.ts";
 
 /** The provisioners that refuse a filesystem for several nodes. */

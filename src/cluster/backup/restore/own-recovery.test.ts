@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import type { WalArchive } from "../files/contents.ts";
+import type { WalArchive } from "../../../formats/backup/contents.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { awaitOwnRecovery } from "./own-recovery.ts";
 

@@ -1,4 +1,4 @@
-import type { WalArchive } from "../files/contents.ts";
+import type { WalArchive } from "../../../formats/backup/contents.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { Api } from "../../../clients/kubernetes/model/read.ts";
 import { tryPoll } from "../../../support/poll.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { HeldVolume } from "../files/contents.ts";
+import type { HeldVolume } from "../../../formats/backup/contents.ts";
 import { findFullerCopy, mergeCopies } from "../files/copies.ts";
 import { findLeftBehind } from "../files/retention.ts";
 import type { Disk } from "../../volumes/inventory.ts";

@@ -1,4 +1,4 @@
-import type { HeldVolume } from "../files/contents.ts";
+import type { HeldVolume } from "../../../formats/backup/contents.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { Consumer } from "../../volumes/consumers.ts";
 import type { Disk } from "../../volumes/inventory.ts";

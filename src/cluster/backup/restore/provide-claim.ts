@@ -11,7 +11,7 @@ import {
   waitsForOtherSource,
 } from "../volumes/claims/definitions.ts";
 import { readBoundVolume } from "../volumes/claims/mounts.ts";
-import type { VolumeObject } from "../../volumes/foreign.ts";
+import type { VolumeObject } from "../../../formats/secrets/external-volumes.ts";
 import { placeRecoveries, type RecoveryHold } from "../volumes/holds.ts";
 import { STORAGE_CLASS } from "../../../manifests/platform/storage/layout.ts";
 import { stopPods } from "../volumes/stop-workloads.ts";

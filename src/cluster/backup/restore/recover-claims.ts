@@ -11,11 +11,11 @@ import { TemporaryPods } from "../volumes/claims/temporary-pods.ts";
 import {
   listBackupHolds,
   listRecoveries,
-  type Recovery,
   type RecoveryHold,
   releaseHolds,
   updateRecovery,
 } from "../volumes/holds.ts";
+import type { Recovery } from "../../../formats/cluster/hold.ts";
 import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import type { VolumeAccess } from "../volumes/stop-workloads.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";

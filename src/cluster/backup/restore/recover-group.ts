@@ -1,5 +1,5 @@
 import { groupBy } from "es-toolkit";
-import type { SavedClaim } from "../files/contents.ts";
+import type { SavedClaim } from "../../../formats/backup/contents.ts";
 import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
 import { createBarePods } from "../volumes/bare-pods.ts";
 import { markChecked } from "../volumes/claims/checked-mark.ts";

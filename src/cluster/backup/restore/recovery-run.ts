@@ -1,6 +1,6 @@
 import type { SavedVolume } from "../../infrastructure/effects.ts";
 import type { RestoringRun } from "../../infrastructure/restoring-run.ts";
-import type { SavedClaim } from "../files/contents.ts";
+import type { SavedClaim } from "../../../formats/backup/contents.ts";
 import type { CastleError } from "../../../support/errors/castle-error.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import type { OpenCopies } from "../volumes/claims/copies.ts";

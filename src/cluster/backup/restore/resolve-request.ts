@@ -1,4 +1,4 @@
-import type { HeldVolume, SavedClaim } from "../files/contents.ts";
+import type { HeldVolume, SavedClaim } from "../../../formats/backup/contents.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { Nodes } from "../../../clients/kubernetes/model/core.ts";
 import { isReady } from "../../../clients/kubernetes/model/meta.ts";
@@ -12,14 +12,16 @@ import { findNesting, listNestedFolders, listOverlapping } from "../volumes/clai
 import type { Copy } from "../volumes/claims/volume-content.ts";
 import { describeArchive } from "../volumes/claims/wal-archive.ts";
 import { assertWebhooksRespond } from "../volumes/claims/webhook-check.ts";
-import { listRecoveries, type Recovery } from "../volumes/holds.ts";
+import { listRecoveries } from "../volumes/holds.ts";
+import type { Recovery } from "../../../formats/cluster/hold.ts";
 import {
   type Claim,
   formatClaim,
   parseClaim,
   STORAGE_CLASS,
 } from "../../../manifests/platform/storage/layout.ts";
-import { listAllVolumes, volumeShape } from "../../volumes/foreign.ts";
+import { listAllVolumes } from "../../volumes/foreign.ts";
+import { volumeShape } from "../../../formats/secrets/external-volumes.ts";
 import { parseHeldClaim } from "./place-volumes.ts";
 import { findDatabase } from "../volumes/selection.ts";
 import type { VolumeAccess } from "../volumes/stop-workloads.ts";

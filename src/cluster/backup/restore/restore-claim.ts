@@ -10,13 +10,8 @@ import { CastleError } from "../../../support/errors/castle-error.ts";
 import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import { createBarePods } from "../volumes/bare-pods.ts";
 import { nameSaved } from "../volumes/claims/definitions.ts";
-import {
-  listRecoveries,
-  placeRecoveries,
-  type Recovery,
-  releaseHolds,
-  toRecoveryHold,
-} from "../volumes/holds.ts";
+import { listRecoveries, placeRecoveries, releaseHolds, toRecoveryHold } from "../volumes/holds.ts";
+import type { Recovery } from "../../../formats/cluster/hold.ts";
 import type { VolumeRestore } from "./place-volumes.ts";
 import type { ClaimRestore } from "./resolve-request.ts";
 

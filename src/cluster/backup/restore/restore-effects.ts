@@ -1,8 +1,8 @@
-import type { SavedClaim } from "../files/contents.ts";
+import type { SavedClaim } from "../../../formats/backup/contents.ts";
 import { nameSaved } from "../volumes/claims/definitions.ts";
 import { findNesting } from "../volumes/claims/overlap.ts";
 import type { Copy } from "../volumes/claims/volume-content.ts";
-import { type Recovery, savedStateShape } from "../volumes/holds.ts";
+import { type Recovery, savedStateShape } from "../../../formats/cluster/hold.ts";
 import { type Effect, findRestore, isOverwritten, type RestoreEffect } from "../../infrastructure/effects.ts";
 
 /** @param backup the path or address of the backup that took the snapshot, which the caller has opened */

@@ -4,7 +4,7 @@ import { runStep } from "../../../support/journal/step.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { assertRestorePlanned } from "../../infrastructure/effects.ts";
 import { addRemark, describeRestoredConsistency } from "../files/consistency.ts";
-import type { HeldVolume } from "../files/contents.ts";
+import type { HeldVolume } from "../../../formats/backup/contents.ts";
 
 /**
  * A volume that gets a snapshot, and the way to its files. `disk-target.ts` reaches a folder of a data disk, and

@@ -2,7 +2,7 @@ import { formatBytes } from "../../../support/format.ts";
 import { diskFullError } from "../../volumes/mover.ts";
 import { bindVolume, selectByClaim } from "../../volumes/persistent-volumes.ts";
 import { discardIncoming, dropReplaced, reinstateReplaced } from "../../volumes/swap.ts";
-import type { HeldVolume } from "../files/contents.ts";
+import type { HeldVolume } from "../../../formats/backup/contents.ts";
 import type { Overview } from "../volumes/overview.ts";
 import { withWorkloadsStopped } from "../volumes/stop-workloads.ts";
 import { createDiskTarget, listOutdated, type RestoreSession } from "./disk-target.ts";

@@ -12,7 +12,7 @@ import type { OpenCopies } from "../volumes/claims/copies.ts";
 import { describeSource } from "../volumes/claims/data-sources.ts";
 import { nameSaved } from "../volumes/claims/definitions.ts";
 import { formatAge } from "../../volumes/claim-text.ts";
-import type { LocatedVolume } from "../../volumes/locations.ts";
+import type { LocatedVolume } from "../../../formats/home/volume-record.ts";
 import { describeArchives } from "./archived-databases.ts";
 import { createCopyReader } from "./backup-copies.ts";
 import { type Decision, chooseSnapshots, listRestoreEffects } from "./choose-snapshots.ts";

@@ -1,5 +1,4 @@
-import { z } from "zod";
-import { type SavedClaim, savedClaimShape } from "../files/contents.ts";
+import type { SavedClaim } from "../../../formats/backup/contents.ts";
 import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
 import { pauseRemediation } from "../../../clients/flux/remediation.ts";
 import { runStep } from "../../../support/journal/step.ts";
@@ -17,7 +16,8 @@ import { createClaim, detachDefinition, nameSaved, readDefinitions } from "../vo
 import type { Copy } from "../volumes/claims/volume-content.ts";
 import { listOverlapping } from "../volumes/claims/overlap.ts";
 import { isOnDataDisk, readClusterUid } from "../../volumes/foreign.ts";
-import { listRecoveries, placeRecoveries, type SavedState, savedStateShape } from "../volumes/holds.ts";
+import { listRecoveries, placeRecoveries } from "../volumes/holds.ts";
+import { type SavedState, savedStateShape } from "../../../formats/cluster/hold.ts";
 import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
 import { findDatabase, lacksHolds, surveyClaims } from "../volumes/selection.ts";
 import { requireAgreement } from "../../infrastructure/agreement.ts";
@@ -27,17 +27,8 @@ import type { RecoveryRun } from "./recovery-run.ts";
 import { toRecovery } from "./restore-effects.ts";
 import { type ReadingRun, readIntactRecord } from "../../../clients/secrets/record.ts";
 import { CLAIMS_RECREATED_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
+import { savedClaimsShape, type SavedClaims } from "../../../formats/secrets/saved-claims.ts";
 
-const savedShape = z.object({
-  /** The UID of the cluster that has these claims. */
-  cluster: z.string().optional(),
-  /** Set if they were read just before a wipe. A claim that only an older backup has was deleted on purpose. */
-  wiped: z.string().optional(),
-  /** By claim: the snapshots that were taken just before that wipe. */
-  saves: z.record(z.string(), savedStateShape).optional(),
-  claims: z.array(savedClaimShape),
-});
-type Saved = z.infer<typeof savedShape>;
 type StoreRun = Pick<CastleRun, "castle" | "effects" | "store" | "signal">;
 
 /** Whether the data may outlive the cluster although a new claim from an operator or a provisioner would not find it. */
@@ -83,7 +74,7 @@ export async function saveClaims(run: StoreRun, api: KubernetesApi, wiped?: Date
   );
 }
 
-function addSaves({ effects = [] }: StoreRun, earlier?: Saved["saves"]): Saved["saves"] {
+function addSaves({ effects = [] }: StoreRun, earlier?: SavedClaims["saves"]): SavedClaims["saves"] {
   const saves = effects.flatMap((one) =>
     one.kind === "restore-volume" && one.isSaved ? [[one.claim, savedStateShape.parse(one)] as const] : [],
   );
@@ -91,14 +82,14 @@ function addSaves({ effects = [] }: StoreRun, earlier?: Saved["saves"]): Saved["
 }
 
 /** The snapshots, by claim, that were taken for the last wipe. Undefined once a cluster has got its claims again. */
-export async function readLastWipe(run: ReadingRun): Promise<Saved["saves"]> {
+export async function readLastWipe(run: ReadingRun): Promise<SavedClaims["saves"]> {
   const { wiped, saves } = await readSaved(run);
   return saves ?? (wiped === undefined ? undefined : {});
 }
 
 /** The snapshot that a claim gets in a new etcd. An outdated checkout may know only of one that a backup has followed. */
 export function findSave(
-  saves: Saved["saves"],
+  saves: SavedClaims["saves"],
   claim: string,
   backup: Copies | undefined,
 ): SavedState | undefined {
@@ -181,7 +172,7 @@ export async function recreateClaims(run: RecoveryRun, api: KubernetesApi, isEmp
 async function listDueClaims(
   run: RecoveryRun,
   api: Api,
-  saved: Saved,
+  saved: SavedClaims,
   cluster: string,
 ): Promise<readonly SavedClaim[]> {
   const { signal } = run;
@@ -234,17 +225,20 @@ export async function findEtcdWithoutClaims(run: StoreRun, api: Api): Promise<Et
   return isUnsaved && present.length > 0 ? undefined : { cluster, present };
 }
 
-function addBackupClaims({ wiped = "", claims }: Saved, backup: Copies | undefined): readonly SavedClaim[] {
+function addBackupClaims(
+  { wiped = "", claims }: SavedClaims,
+  backup: Copies | undefined,
+): readonly SavedClaim[] {
   return backup === undefined || wiped > backup.taken ? claims : mergeClaims(backup.definitions, claims);
 }
 
-async function readSaved({ store }: ReadingRun): Promise<Saved> {
+async function readSaved({ store }: ReadingRun): Promise<SavedClaims> {
   const more = ". If the cluster is running, castle up then records its current claims";
-  return (await readIntactRecord(store, "saved-claims", savedShape, more)) ?? { claims: [] };
+  return (await readIntactRecord(store, "saved-claims", savedClaimsShape, more)) ?? { claims: [] };
 }
 
-async function writeSaved({ store }: StoreRun, saved: Saved): Promise<void> {
-  const text = JSON.stringify(savedShape.parse(saved));
+async function writeSaved({ store }: StoreRun, saved: SavedClaims): Promise<void> {
+  const text = JSON.stringify(savedClaimsShape.parse(saved));
   if ((await store.get("saved-claims"))?.reveal() !== text)
     await store.put({ "saved-claims": new Secret(text) });
 }

@@ -1,6 +1,6 @@
 import type { Effect, OrphanedFolder, SavedVolume } from "../../infrastructure/effects.ts";
 import type { HostFolder } from "../../volumes/host-folders.ts";
-import type { LocatedVolume } from "../../volumes/locations.ts";
+import type { LocatedVolume } from "../../../formats/home/volume-record.ts";
 import type { ChangePlan } from "../../plan/change-plan.ts";
 import type { KeptFolders } from "./examine-folders.ts";
 import type { InventoryResult } from "../loss/inventory.ts";

@@ -15,7 +15,8 @@ import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
 import { hasEffect, type SavedVolume } from "../../infrastructure/effects.ts";
 import { listAllVolumes, type ForeignVolume } from "../../volumes/foreign.ts";
 import type { HostFolder } from "../../volumes/host-folders.ts";
-import { isLonghorn, type LocatedVolume } from "../../volumes/locations.ts";
+import { isLonghorn } from "../../volumes/locations.ts";
+import type { LocatedVolume } from "../../../formats/home/volume-record.ts";
 import {
   type DoomedData,
   explainSilence,

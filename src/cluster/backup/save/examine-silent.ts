@@ -10,7 +10,8 @@ import { openSecretStore } from "../../secrets/secret-store.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { withClusterAccess } from "../../infrastructure/cluster-access.ts";
 import { listDataDisks } from "../../infrastructure/data-disks.ts";
-import { isLostWith, type LocatedVolume, locateVolumes } from "../../volumes/locations.ts";
+import { isLostWith, locateVolumes } from "../../volumes/locations.ts";
+import type { LocatedVolume } from "../../../formats/home/volume-record.ts";
 import {
   type DoomedData,
   explainSilence,

@@ -3,7 +3,7 @@ import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
 import { formatBytes } from "../../../support/format.ts";
 import { runStep } from "../../../support/journal/step.ts";
-import type { HeldVolume } from "../files/contents.ts";
+import type { HeldVolume } from "../../../formats/backup/contents.ts";
 import { type ClaimRun, PARALLEL_COPIES, readEarlier } from "../volumes/claims/snapshot-claims.ts";
 import type { TemporaryPods } from "../volumes/claims/temporary-pods.ts";
 import { assertSnapshotsExist } from "../volumes/repository.ts";

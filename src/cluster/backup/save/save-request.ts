@@ -1,6 +1,6 @@
 import type { CastleError } from "../../../support/errors/castle-error.ts";
 import type { OrphanedFolder } from "../../infrastructure/effects.ts";
-import type { SavedClaim } from "../files/contents.ts";
+import type { SavedClaim } from "../../../formats/backup/contents.ts";
 
 /** A backup that a command takes of the volumes that it is about to destroy. It has no other volumes. */
 export interface SaveRequest {

@@ -3,7 +3,7 @@ import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import type { CastleError } from "../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
 import { asSubsteps, runStep } from "../../../support/journal/step.ts";
-import type { SavedClaim } from "../files/contents.ts";
+import type { SavedClaim } from "../../../formats/backup/contents.ts";
 import type { SaveRequest } from "./save-request.ts";
 import { nameSaved, readDefinitions } from "../volumes/claims/definitions.ts";
 import { listRecoveries } from "../volumes/holds.ts";

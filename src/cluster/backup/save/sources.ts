@@ -5,11 +5,12 @@ import { PersistentVolumeClaims } from "../../../clients/kubernetes/model/storag
 import { volumePath } from "../../../manifests/platform/storage/layout.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
-import { findFolder, volumeShape } from "../../volumes/foreign.ts";
+import { findFolder } from "../../volumes/foreign.ts";
+import { volumeShape } from "../../../formats/secrets/external-volumes.ts";
 import { readInventory } from "../../volumes/inventory.ts";
 import { runInMover } from "../../volumes/mover.ts";
 import { listPersistentVolumes, selectByClaim } from "../../volumes/persistent-volumes.ts";
-import type { HeldVolume, SavedClaim } from "../files/contents.ts";
+import type { HeldVolume, SavedClaim } from "../../../formats/backup/contents.ts";
 import { findRestoredSnapshot } from "../volumes/claims/checked-mark.ts";
 import { assertOutsideKubelet, type Mounted, mountClaim, runOnVolume } from "../volumes/claims/mounts.ts";
 import {

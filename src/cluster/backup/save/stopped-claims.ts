@@ -12,7 +12,7 @@ import { list, remove } from "../../../clients/kubernetes/model/read.ts";
 import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { runStep } from "../../../support/journal/step.ts";
-import type { SavedClaim } from "../files/contents.ts";
+import type { SavedClaim } from "../../../formats/backup/contents.ts";
 import { createBarePods, readBarePods } from "../volumes/bare-pods.ts";
 import { nameSaved } from "../volumes/claims/definitions.ts";
 import {

@@ -1,6 +1,6 @@
-import { isFormerValue } from "../../../clients/secrets/values.ts";
+import { isFormerValue } from "../../../formats/secrets/former-value.ts";
 import { sealConfiguration } from "../files/archive.ts";
-import { nameHypervisor } from "../files/origin.ts";
+import { nameHypervisor } from "../../../formats/backup/origin.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { warnOnFailure } from "../../../support/journal/step.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
@@ -27,8 +27,14 @@ import { createSnapshotCredentials } from "../../../clients/talos/etcd-credentia
 import { loadAgent } from "../../volumes/agent-bundle.ts";
 import { isPaused } from "../volumes/paused-workloads.ts";
 import { buildMetrics, buildSchedule } from "./manifests.ts";
-import { FILES, type ScheduleSettings, settingsShape } from "./settings.ts";
-import type { ScheduleAccess } from "../location/access.ts";
+import {
+  SCHEDULE_FILES,
+  type ScheduleSettings,
+  settingsShape,
+  type Protection,
+  SCHEDULE_FORMAT,
+} from "../../../formats/backup/schedule.ts";
+import type { ScheduleAccess } from "../../../formats/secrets/backup-access.ts";
 import { CRON_JOB_PATH, SCHEDULE_NAME } from "./status.ts";
 import { NAMESPACE_OBJECT } from "../../volumes/storage-class.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
@@ -37,9 +43,7 @@ import { readSecrets } from "../take/create-backup.ts";
 import { installMonitors, removeMonitors } from "./own-prometheus.ts";
 import {
   listFormerRecipients,
-  type Protection,
   readOutdatedProtection,
-  SCHEDULE_FORMAT,
   SCHEDULE_SECRET,
   saveProtection,
 } from "../take/protection.ts";
@@ -207,10 +211,10 @@ async function buildSecret(
     bundle,
   );
   const contents = Object.entries({
-    [FILES.settings]: JSON.stringify(settings),
-    [FILES.talos]: JSON.stringify({ ...talos, key: talos.key.reveal() }),
-    [FILES.authority]: ("authority" in access && access.authority) || "",
-    [FILES.configuration]: await sealForSchedule(
+    [SCHEDULE_FILES.settings]: JSON.stringify(settings),
+    [SCHEDULE_FILES.talos]: JSON.stringify({ ...talos, key: talos.key.reveal() }),
+    [SCHEDULE_FILES.authority]: ("authority" in access && access.authority) || "",
+    [SCHEDULE_FILES.configuration]: await sealForSchedule(
       { spec, files: new Map(files), secrets: new Map(secrets) },
       recipient,
     ),

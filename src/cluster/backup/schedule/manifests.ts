@@ -6,7 +6,8 @@ import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts
 import { buildAccount } from "../../volumes/storage-class.ts";
 import { SECTION_ANNOTATION, MEMORY_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 import { MEMORY_STEP_MIB } from "./memory.ts";
-import { FILES, SETTINGS_FOLDER } from "./settings.ts";
+import { SCHEDULE_FILES } from "../../../formats/backup/schedule.ts";
+import { SETTINGS_FOLDER } from "./settings.ts";
 import { formatSection, METRICS_PORT, SCHEDULE_NAME } from "./status.ts";
 
 /** A Job that hangs blocks the following ones until then. */
@@ -49,7 +50,7 @@ export function buildSchedule(
     env: [
       { name: "NODE_NAME", valueFrom: { fieldRef: { fieldPath: "spec.nodeName" } } },
       { name: "JOB_NAME", valueFrom: { fieldRef: { fieldPath: "metadata.labels['job-name']" } } },
-      { name: "NODE_EXTRA_CA_CERTS", value: `${SETTINGS_FOLDER}/${FILES.authority}` },
+      { name: "NODE_EXTRA_CA_CERTS", value: `${SETTINGS_FOLDER}/${SCHEDULE_FILES.authority}` },
     ],
     resources: { requests: { cpu: "10m", memory: `${memoryMib}Mi` } },
     volumeMounts: [...agent.container.volumeMounts, { name: "settings", mountPath: SETTINGS_FOLDER }],

@@ -4,7 +4,7 @@ import { hasNtfyTemplate } from "../../../spec/receivers.ts";
 import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
 import { Secret } from "../../../support/secret.ts";
 import { callUrl, type Payload, pingResultShape } from "../files/ping.ts";
-import type { JobReceiver, ScheduleSettings } from "./settings.ts";
+import type { JobReceiver, ScheduleSettings } from "../../../formats/backup/schedule.ts";
 
 /** With the other fields, this stays below the 4 KiB of ntfy and Discord. */
 const MAX_SUMMARY_LENGTH = 900;

@@ -4,7 +4,7 @@ import type { Report } from "../../../support/journal/step.ts";
 import type { PingResult } from "../files/ping.ts";
 import { findKilledAttempt, readOutlook } from "./attempts.ts";
 import { type Notification, notify } from "./notification.ts";
-import type { ScheduleSettings } from "./settings.ts";
+import type { ScheduleSettings } from "../../../formats/backup/schedule.ts";
 
 interface NotifierOptions {
   readonly settings: ScheduleSettings;

@@ -14,7 +14,7 @@ import { withApiRetry } from "../../infrastructure/cluster-access.ts";
 import { SCHEDULE_SECRET } from "../take/protection.ts";
 import { PROVEN_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 import { type LocationResult, locationResultShape, TEST_LOCATION } from "./location-test.ts";
-import { FILES, type ScheduleSettings, settingsShape } from "./settings.ts";
+import { SCHEDULE_FILES, type ScheduleSettings, settingsShape } from "../../../formats/backup/schedule.ts";
 import { runSchedulePod } from "./test-pod.ts";
 
 type ProofRun = Pick<CastleRun, "castle" | "report" | "signal" | "timeout">;
@@ -30,12 +30,12 @@ export async function proveSchedule(run: ProofRun, api: KubernetesApi): Promise<
   const { castle, report, signal } = run;
   const { metadata, data } = await withApiRetry(run, () => get(api, Secrets, { ...SCHEDULE_SECRET, signal }));
   const settings = settingsShape.parse(
-    parseJson(Buffer.from(data[FILES.settings] ?? "", "base64").toString()),
+    parseJson(Buffer.from(data[SCHEDULE_FILES.settings] ?? "", "base64").toString()),
   );
   const { place, s3, sftp, hypervisor } = settings;
   const { cidr, dns } = castle.network;
   const digest = sha256(
-    JSON.stringify([place, s3, sftp, data[FILES.authority] ?? "", hypervisor, cidr, dns]),
+    JSON.stringify([place, s3, sftp, data[SCHEDULE_FILES.authority] ?? "", hypervisor, cidr, dns]),
   );
   if (metadata.annotations[PROVEN_ANNOTATION] === digest) return;
   const onPending = (pod: Pod) => report({ type: "progress", id: STEP.id, message: describePod(pod) });

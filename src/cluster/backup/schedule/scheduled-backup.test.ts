@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { StubApi } from "../../../../test/fixtures/stub-api.ts";
 import { takeScheduledBackup } from "./scheduled-backup.ts";
-import { FILES, type ScheduleSettings } from "./settings.ts";
+import { SCHEDULE_FILES, type ScheduleSettings } from "../../../formats/backup/schedule.ts";
 
 const SETTINGS: ScheduleSettings = {
   manifest: { castle: "fort", cluster: "id", authority: "", talos: "" },
@@ -30,8 +30,11 @@ it.each([
 ])("a scheduled backup on %s", async (_, machineID, code, expected) => {
   const folder = await mkdtemp(join(tmpdir(), "castle-schedule-"));
   onTestFinished(() => rm(folder, { recursive: true }));
-  await writeFile(join(folder, FILES.settings), JSON.stringify(SETTINGS));
-  await writeFile(join(folder, FILES.talos), JSON.stringify({ authority: "", certificate: "", key: "" }));
+  await writeFile(join(folder, SCHEDULE_FILES.settings), JSON.stringify(SETTINGS));
+  await writeFile(
+    join(folder, SCHEDULE_FILES.talos),
+    JSON.stringify({ authority: "", certificate: "", key: "" }),
+  );
   const deleted: (string | undefined)[] = [];
   const server = await StubApi.open((method, path) => {
     if (method === "DELETE") deleted.push(/\/pods\/(\w+)/.exec(path)?.[1]);

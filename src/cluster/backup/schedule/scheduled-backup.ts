@@ -18,7 +18,7 @@ import { parseJson } from "../../../support/json.ts";
 import { tryPoll } from "../../../support/poll.ts";
 import { Secret } from "../../../support/secret.ts";
 import { waitForMovers } from "../volumes/backup-lock.ts";
-import { FILES, type ScheduleSettings, settingsShape } from "./settings.ts";
+import { SCHEDULE_FILES, type ScheduleSettings, settingsShape } from "../../../formats/backup/schedule.ts";
 import { SCHEDULED } from "./status.ts";
 import { type WrittenBackup, writeBackup } from "../volumes/write-backup.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
@@ -41,7 +41,7 @@ const LOCK_WAIT = { interval: 15_000, maxInterval: 300_000, timeout: 3_600_000 }
 const BOOT_TIMEOUT_MS = 60_000;
 
 export async function readSettings(folder: string): Promise<ScheduleSettings> {
-  return settingsShape.parse(parseJson(await readFile(join(folder, FILES.settings), "utf8")));
+  return settingsShape.parse(parseJson(await readFile(join(folder, SCHEDULE_FILES.settings), "utf8")));
 }
 
 /** Takes a backup from inside the cluster. @throws CastleError lifecycle/unfinished, talos/…, backup/… */
@@ -124,13 +124,13 @@ async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<Wr
       signal,
       cluster: { api, nodes, openRepository, selection: settings.selection, rereads: true },
     },
-    { manifest, snapshot, configuration: await readFile(join(folder, FILES.configuration)) },
+    { manifest, snapshot, configuration: await readFile(join(folder, SCHEDULE_FILES.configuration)) },
   );
 }
 
 async function readSnapshot({ folder, signal }: ScheduledRun, { controlPlanes, manifest }: ScheduleSettings) {
   const shape = z.object({ authority: z.string(), certificate: z.string(), key: z.string() });
-  const credentials = shape.parse(parseJson(await readFile(join(folder, FILES.talos), "utf8")));
+  const credentials = shape.parse(parseJson(await readFile(join(folder, SCHEDULE_FILES.talos), "utf8")));
   const clients = new NodeClients(
     { infrastructure: { reach: (host, port) => Promise.resolve({ host, port }) } },
     { ...credentials, key: new Secret(credentials.key) },
@@ -158,7 +158,7 @@ export async function openStorage(
   }
   if (s3 === undefined) throw new Error("expected the key of an S3 or SFTP server");
   const { endpoint, region, accessKey, secretKey } = s3;
-  const authority = join(folder, FILES.authority);
+  const authority = join(folder, SCHEDULE_FILES.authority);
   return createS3Storage({
     ...parseS3Address(place),
     endpoint,

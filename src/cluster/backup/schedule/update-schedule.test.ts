@@ -7,7 +7,7 @@ import { StubApi } from "../../../../test/fixtures/stub-api.ts";
 import { fortress, fortressOnProxmox } from "../../../../test/fixtures/talos/castle.ts";
 import { createProxmoxInfrastructure } from "../../infrastructure/proxmox.ts";
 import { Secret } from "../../../support/secret.ts";
-import { FILES } from "./settings.ts";
+import { SCHEDULE_FILES } from "../../../formats/backup/schedule.ts";
 import { confirmScheduleEarly, resolveAccess } from "./update-schedule.ts";
 import type { CastleContext } from "../../context/context.ts";
 
@@ -79,7 +79,7 @@ describe("before a running node is changed", () => {
     access: typeof stored | undefined,
     status = 200,
   ) {
-    const data = { [FILES.settings]: Buffer.from(JSON.stringify(installed)).toString("base64") };
+    const data = { [SCHEDULE_FILES.settings]: Buffer.from(JSON.stringify(installed)).toString("base64") };
     const api = await StubApi.open(() => ({ status, body: { metadata: { name: "backup" }, data } }));
     onTestFinished(() => api.close());
     const secrets = memoryStore();

@@ -6,7 +6,8 @@ import { locateUsualFolder } from "../location/folder.ts";
 import { awaitingLogin } from "../../secrets/secret-history.ts";
 import { proveSchedule } from "./prove-schedule.ts";
 import { assertWritable } from "./location-test.ts";
-import { addAccess, readStoredAccess, type S3Access, type ScheduleAccess } from "../location/access.ts";
+import { addAccess, readStoredAccess } from "../location/access.ts";
+import type { S3Access, ScheduleAccess } from "../../../formats/secrets/backup-access.ts";
 import { LOOK_DEADLINE_MS, openBackupStorage } from "../open-storage.ts";
 import type { CastleContext, SpecFile } from "../../context/context.ts";
 import type { setUpNas } from "../location/nas-setup.ts";
@@ -22,11 +23,11 @@ import {
   describeWeakening,
   listFormerRecipients,
   listRecorded,
-  type Protection,
   readProtection,
   readSavedProtection,
   replaceRecipients,
 } from "../take/protection.ts";
+import type { Protection } from "../../../formats/backup/schedule.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { hasEffect } from "../../infrastructure/effects.ts";
 import {

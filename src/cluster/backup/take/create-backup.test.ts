@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { OWN_ORIGIN, openCheckout } from "../../../../test/fixtures/checked-out-cluster.ts";
 import { talosconfig } from "../../../../test/fixtures/talos/node.ts";
-import { PROGRESS_PREFIX } from "../../../clients/secrets/store.ts";
+import { PROGRESS_PREFIX } from "../../../formats/secrets/names.ts";
 import { Secret } from "../../../support/secret.ts";
 import { openBackupStorage } from "../open-storage.ts";
 import { loadUserIdentity } from "../../secrets/secret-store.ts";

@@ -1,4 +1,3 @@
-import { z } from "zod";
 import { keepsAll } from "../files/retention.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
@@ -6,40 +5,23 @@ import { Secrets } from "../../../clients/kubernetes/model/core.ts";
 import { find } from "../../../clients/kubernetes/model/read.ts";
 import { deriveRecipient } from "../../../clients/secrets/age.ts";
 import { joinKeys, readFormerKeys } from "../../../clients/secrets/former-keys.ts";
-import { formatRecipients, RECIPIENTS } from "../../../clients/secrets/recipients.ts";
+import { formatRecipients } from "../../../clients/secrets/recipients.ts";
+import { RECIPIENTS } from "../../../formats/secrets/names.ts";
 import type { SecretStore } from "../../../clients/secrets/store.ts";
 import { parseJson } from "../../../support/json.ts";
 import { Secret } from "../../../support/secret.ts";
 import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
-import { FILES, settingsShape } from "../schedule/settings.ts";
-import type { ScheduleAccess } from "../location/access.ts";
+import {
+  SCHEDULE_FILES,
+  SCHEDULE_FORMAT,
+  protectionShape,
+  type Protection,
+} from "../../../formats/backup/schedule.ts";
+import type { ScheduleAccess } from "../../../formats/secrets/backup-access.ts";
 import { SCHEDULE_NAME } from "../schedule/status.ts";
 import { readIntactRecord, readReplaceableRecord } from "../../../clients/secrets/record.ts";
 
 export const SCHEDULE_SECRET = { namespace: STORAGE_NAMESPACE, name: SCHEDULE_NAME };
-
-/** Increase this when a CronJob that is already installed would misread what castle writes to the location. */
-export const SCHEDULE_FORMAT = 1;
-
-const protectionShape = settingsShape
-  .pick({
-    place: true,
-    s3: true,
-    sftp: true,
-    retention: true,
-    selection: true,
-    alerts: true,
-    alertmanagerKeys: true,
-    recipient: true,
-    formerRecipients: true,
-  })
-  .extend({
-    /** Only in the secret store: the `SCHEDULE_FORMAT` of the castle that has installed the CronJob. */
-    format: z.int().optional(),
-  });
-
-/** The settings of a schedule that decide who can read its backups, where they go, how long they are kept, and who is alerted. */
-export type Protection = z.infer<typeof protectionShape>;
 
 /**
  * Reads the settings from the cluster, because this computer's store may be outdated. If the cluster has none, as after
@@ -50,7 +32,7 @@ export async function readProtection(
   api: Pick<KubernetesApi, "call">,
   signal: AbortSignal,
 ): Promise<Protection | undefined> {
-  const installed = (await find(api, Secrets, { ...SCHEDULE_SECRET, signal }))?.data[FILES.settings];
+  const installed = (await find(api, Secrets, { ...SCHEDULE_SECRET, signal }))?.data[SCHEDULE_FILES.settings];
   const settings = parseJson(Buffer.from(installed ?? "", "base64").toString());
   return protectionShape.safeParse(settings).data ?? readSavedProtection(store);
 }

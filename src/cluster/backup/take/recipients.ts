@@ -8,7 +8,8 @@ import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
 import { assertCurrentIdentity, listFormerRecipients, listRecorded } from "./protection.ts";
 import { deriveRecipient, findKeysFor } from "../../../clients/secrets/age.ts";
-import { formatRecipients, RECIPIENTS } from "../../../clients/secrets/recipients.ts";
+import { formatRecipients } from "../../../clients/secrets/recipients.ts";
+import { RECIPIENTS } from "../../../formats/secrets/names.ts";
 import type { SecretStore } from "../../../clients/secrets/store.ts";
 import { isCi } from "../../../support/ci.ts";
 

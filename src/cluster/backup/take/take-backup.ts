@@ -1,4 +1,4 @@
-import { backupFileName } from "../files/file-name.ts";
+import { backupFileName } from "../../../formats/backup/file-name.ts";
 import { sendPing, warnOfPing } from "../files/ping.ts";
 import type { Retention } from "../files/retention.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";

@@ -2,9 +2,10 @@ import { findOwner, hasFinished, type Pod, Pods } from "../../../clients/kuberne
 import { type Api, get } from "../../../clients/kubernetes/model/read.ts";
 import { createObject } from "../../../clients/kubernetes/model/write.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
-import { savedPodShape } from "../files/contents.ts";
+import { savedPodShape } from "../../../formats/backup/contents.ts";
 import { TEMPORARY_LABEL } from "../../../formats/kubernetes-keys.ts";
-import type { Recovery, RecoveryHold } from "./holds.ts";
+import type { Recovery } from "../../../formats/cluster/hold.ts";
+import type { RecoveryHold } from "./holds.ts";
 import type { VolumeAccess } from "./stop-workloads.ts";
 
 /* No controller creates a bare pod again, so the hold of its claim keeps its definition. */

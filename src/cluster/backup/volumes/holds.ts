@@ -1,6 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { z } from "zod";
-import { savedClaimShape, savedPodShape } from "../files/contents.ts";
+import { savedClaimShape } from "../../../formats/backup/contents.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { pauseRemediation, resumeRemediation, retryReleases } from "../../../clients/flux/remediation.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
@@ -32,6 +31,7 @@ import {
   DELETABLE_ANNOTATION,
   TEMPORARY_LABEL,
 } from "../../../formats/kubernetes-keys.ts";
+import { recoveryShape, type Recovery } from "../../../formats/cluster/hold.ts";
 
 /**
  * An admission policy that refuses new pods for a claim. Unlike scaling to zero, it holds against Flux, operators and
@@ -44,43 +44,6 @@ export interface Hold {
   /** The volume may lack its data, so the hold stays until that has been checked or restored. */
   readonly recovery?: Recovery | undefined;
 }
-
-export const savedStateShape = z.object({
-  /** A path or an address. */
-  backup: z.string(),
-  snapshot: z.string(),
-  taken: z.string(),
-});
-
-/** The snapshot that a command took of a claim after it had stopped the claim's pods. */
-export type SavedState = z.infer<typeof savedStateShape>;
-
-const recoveryShape = z.object({
-  saved: savedClaimShape,
-  /** A path or an address; by default the newest backup. */
-  backup: z.string().optional(),
-  /** The claim in that backup, if the user has named it. */
-  source: z.string().optional(),
-  /** The snapshot that a plan has chosen. */
-  snapshot: z.string().optional(),
-  /** The user has asked to replace the volume's data. A later run needs their agreement again. */
-  overwrites: z.boolean().optional(),
-  /** The backup's data may have begun to take the place of the former data. */
-  isSwapping: z.boolean().optional(),
-  /** The volume's nodes are new or wiped. */
-  isLost: z.boolean().optional(),
-  /** The volume's node is gone, so it goes to the node in `saved`. */
-  isMoved: z.boolean().optional(),
-  /** The PersistentVolume that the claim has to give up. */
-  replaces: z.string().optional(),
-  /** No pod has used the volume since this snapshot. The volume may be gone by now. */
-  save: savedStateShape.optional(),
-  /** Its pods that have no controller. */
-  pods: z.array(savedPodShape).optional(),
-});
-
-/** What any later run needs to give a claim its data. It is stored in the hold. */
-export type Recovery = z.infer<typeof recoveryShape>;
 
 export interface RecoveryHold extends Hold {
   readonly recovery: Recovery;

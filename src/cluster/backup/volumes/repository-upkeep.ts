@@ -1,6 +1,6 @@
 import pMap from "p-map";
 import { z } from "zod";
-import { parseBackupName } from "../files/file-name.ts";
+import { parseBackupName } from "../../../formats/backup/file-name.ts";
 import { listNeededSnapshots } from "../files/needed-snapshots.ts";
 import { isSameOrigin } from "../files/origin.ts";
 import { readBackups } from "../files/stored-backups.ts";
@@ -19,6 +19,7 @@ import {
 import { type ResticCommand, runRestic } from "./restic.ts";
 import { removePartialUploads } from "./restic-folder.ts";
 import { LONGEST_BACKUP_MS, readWriters, recordHost, retryLocked, type Writer } from "./restic-locks.ts";
+import { BACKUP_TAG, FORMER_TAG } from "../../../formats/backup/repository.ts";
 
 /** A repository that no other backup of this cluster is using. */
 export interface RepositorySession extends Writer {
@@ -29,11 +30,6 @@ export interface RepositorySession extends Writer {
   readonly via?: TemporaryMover | undefined;
   readonly signal: AbortSignal;
 }
-
-/** Followed by the name of the backup's file. */
-export const BACKUP_TAG = "castle-backup=";
-/** The tag of 0.5.0 and earlier, which delete every snapshot that has it once the backup's file is gone. */
-const FORMER_TAG = "backup=";
 
 /** Runs a restic command that takes a lock, and removes this cluster's stale locks that are in its way. */
 export async function runLocking(

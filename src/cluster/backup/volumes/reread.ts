@@ -1,14 +1,11 @@
-import { z } from "zod";
 import { isFailure } from "../../../support/errors/failure.ts";
 import { type Report, runStep } from "../../../support/journal/step.ts";
 import { parseJson } from "../../../support/json.ts";
 import { type RepositorySession, runLocking } from "./repository-upkeep.ts";
 import { isInitialized } from "./repository.ts";
+import { rereadShape } from "../../../formats/backup/repository.ts";
 
 const PARTS = 30;
-
-/** The last part that was intact, and the day (UTC) on which it was read. */
-const progressShape = z.object({ part: z.int().min(1), day: z.string() });
 
 /**
  * Checks the repository's structure and the next part of its data, at most once a day. A part that fails is read again
@@ -25,7 +22,7 @@ export async function rereadData(
   await runStep(report, { id: "reread-volumes", title: "Stored volume data reread" }, async () => {
     try {
       if (!(await isInitialized(session.repository))) return { detail: "no data is stored" };
-      const last = progressShape.safeParse(parseJson((await storage.read(file))?.toString() ?? "")).data;
+      const last = rereadShape.safeParse(parseJson((await storage.read(file))?.toString() ?? "")).data;
       const day = now().toISOString().slice(0, 10);
       if (last?.day === day) return { detail: `part ${last.part} of ${PARTS}, earlier today` };
       const part = ((last?.part ?? 0) % PARTS) + 1;

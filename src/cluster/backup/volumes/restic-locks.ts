@@ -1,4 +1,4 @@
-import type { Origin } from "../files/origin.ts";
+import type { Origin } from "../../../formats/backup/origin.ts";
 import type { BackupPlace } from "../files/rotated-secrets.ts";
 import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
 import { sha256 } from "../../../support/sha256.ts";

@@ -7,7 +7,7 @@ import {
   type StubClaim,
 } from "../../../../test/fixtures/claims.ts";
 import type { VolumeSelection } from "../../../spec/castle.ts";
-import type { VolumeObject } from "../../volumes/foreign.ts";
+import type { VolumeObject } from "../../../formats/secrets/external-volumes.ts";
 import { chooseVolume, isFileShare, matches, surveyClaims } from "./selection.ts";
 import { ALL_CLAIMS } from "../../../spec/defaults.ts";
 

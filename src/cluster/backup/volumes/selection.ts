@@ -6,12 +6,8 @@ import {
 import type { VolumeSelection } from "../../../spec/castle.ts";
 import { getAt } from "../../../spec/config-tree.ts";
 import { matchesPattern } from "../../../support/pattern.ts";
-import {
-  type ForeignVolume,
-  isOnDataDisk,
-  listAllVolumes,
-  type VolumeObject,
-} from "../../volumes/foreign.ts";
+import { type ForeignVolume, isOnDataDisk, listAllVolumes } from "../../volumes/foreign.ts";
+import type { VolumeObject } from "../../../formats/secrets/external-volumes.ts";
 import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
 
 const CLASS_PREFIX = "class:";

@@ -5,7 +5,7 @@ import { list } from "../../../clients/kubernetes/model/read.ts";
 import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { describeInconsistentDatabase } from "../files/consistency.ts";
-import type { HeldVolume } from "../files/contents.ts";
+import type { HeldVolume } from "../../../formats/backup/contents.ts";
 import { groupClaims } from "./claim-groups.ts";
 import { takeBaseBackup } from "./claims/base-backup.ts";
 import { findRestoredSnapshot } from "./claims/checked-mark.ts";

@@ -1,12 +1,13 @@
 import { z } from "zod";
-import type { BackupVolumes } from "../files/contents.ts";
+import type { BackupVolumes } from "../../../formats/backup/contents.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
 import type { Report } from "../../../support/journal/step.ts";
 import { formatBytes } from "../../../support/format.ts";
 import type { Hold } from "./holds.ts";
 import { formatClaim, type VolumeLocation } from "../../../manifests/platform/storage/layout.ts";
 import type { TemporaryMover } from "../../volumes/mover.ts";
-import { BACKUP_TAG, type RepositorySession, runLocking } from "./repository-upkeep.ts";
+import { BACKUP_TAG } from "../../../formats/backup/repository.ts";
+import { type RepositorySession, runLocking } from "./repository-upkeep.ts";
 
 export interface SnapshotRun extends RepositorySession {
   /** The name of the backup's file. */

@@ -6,12 +6,13 @@ import {
 } from "../files/apply-retention.ts";
 import { type BackupDraft, sealBackup } from "../files/archive.ts";
 import { awaitFormerCopies } from "../files/awaited-copies.ts";
-import type { BackupVolumes } from "../files/contents.ts";
+import type { BackupVolumes } from "../../../formats/backup/contents.ts";
 import { type DataLoss, listCopies, listLosses } from "../files/copies.ts";
-import { backupFileName } from "../files/file-name.ts";
-import type { Origin } from "../files/origin.ts";
+import { backupFileName } from "../../../formats/backup/file-name.ts";
+import type { Origin } from "../../../formats/backup/origin.ts";
 import { keepsAll } from "../files/retention.ts";
-import { formatSidecars, readBackups, readFileless, storeVerified } from "../files/stored-backups.ts";
+import { formatSidecars } from "../../../formats/backup/sidecars.ts";
+import { readBackups, readFileless, storeVerified } from "../files/stored-backups.ts";
 import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
 import { type Report, runStep } from "../../../support/journal/step.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";

@@ -11,7 +11,7 @@ import { askProviders, listShares } from "../../infrastructure/providers.ts";
 import { readGitAccess } from "../../platform/gitops/git-access.ts";
 import type { PlatformRun } from "../../platform/platform-run.ts";
 import { openGitBackend } from "./lock-backends.ts";
-import type { LockRecord } from "./lock-record.ts";
+import type { LockRecord } from "../../../formats/lock-record.ts";
 import { withOperatorsLock } from "./operators-lock.ts";
 
 export interface LockedRun {

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseLockRecord } from "./lock-record.ts";
+import { parseLockRecord } from "../../../formats/lock-record.ts";
 
 it("reads the lock of a castle that is the first process of its container", () => {
   const time = "2027-01-05T12:00:00.000Z";

@@ -3,13 +3,8 @@ import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { Report } from "../../../support/journal/step.ts";
 import type { HeldLock, LockBackend } from "../../../support/lock-backend.ts";
 import { tryPoll } from "../../../support/poll.ts";
-import {
-  HEARTBEAT_MS,
-  lockedError,
-  type LockRecord,
-  parseLockRecord,
-  readHolderState,
-} from "./lock-record.ts";
+import { HEARTBEAT_MS, lockedError, readHolderState } from "./lock-record.ts";
+import { type LockRecord, parseLockRecord } from "../../../formats/lock-record.ts";
 
 export interface OperatorsLock {
   /**

@@ -1,5 +1,6 @@
 import { isFromFuture } from "../../backup/files/order.ts";
-import { type Drill, describeDrill } from "../../backup/files/stored-backups.ts";
+import type { Drill } from "../../../formats/backup/sidecars.ts";
+import { describeDrill } from "../../backup/files/stored-backups.ts";
 import type { Examination } from "../examination.ts";
 import { DAY_MS, HOUR_MS } from "../../../support/units.ts";
 import { critical, suggest, warning } from "../advice.ts";

@@ -2,7 +2,7 @@ import { type Examination, runningVersions } from "../examination.ts";
 import { selectObjects } from "../../../manifests/read/objects/live-objects.ts";
 import type { PowerStates } from "../powered-off.ts";
 import { Nodes } from "../../../clients/kubernetes/model/core.ts";
-import { homeOf } from "../../infrastructure/home.ts";
+import { homeOf } from "../../../formats/home/paths.ts";
 import type { Infrastructure } from "../../infrastructure/infrastructure.ts";
 import { localKubeconfig } from "../../infrastructure/client-config.ts";
 import { readMaintenance } from "../../infrastructure/maintenance.ts";

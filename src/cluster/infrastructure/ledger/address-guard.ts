@@ -9,10 +9,8 @@ import { NodeClients } from "../node-clients.ts";
 import { PowerControl } from "../power-control.ts";
 import { hasAddress, readMembers } from "../etcd/membership.ts";
 import { readDiscoveryMembers } from "../discovery.ts";
+import type { Lease, Ledger, QuarantinedLease } from "../../../formats/home/ledger.ts";
 import {
-  type Lease,
-  type Ledger,
-  type QuarantinedLease,
   findChangedAddresses,
   findQuarantined,
   liftQuarantine,

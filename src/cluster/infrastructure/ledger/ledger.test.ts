@@ -6,8 +6,8 @@ import { describe, expect, it, onTestFinished, test } from "vitest";
 import type { Castle } from "../../../spec/castle.ts";
 import { parseSpec } from "../../../spec/parse.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
+import type { Ledger } from "../../../formats/home/ledger.ts";
 import {
-  type Ledger,
   EMPTY_LEDGER,
   setUnfinished,
   findChangedAddresses,

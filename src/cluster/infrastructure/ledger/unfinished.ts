@@ -1,36 +1,12 @@
-import { z } from "zod";
-import { FINISHED, readRecord, unreadableRecordError } from "../../../clients/secrets/record.ts";
-import type { Infer } from "../../../support/documents.ts";
+import { FINISHED } from "../../../formats/secrets/names.ts";
+import { readRecord, unreadableRecordError } from "../../../clients/secrets/record.ts";
 import { Secret } from "../../../support/secret.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import type { CastleHome } from "../home.ts";
+import type { CastleHome } from "../../../formats/home/paths.ts";
 import type { RestoringRun } from "../restoring-run.ts";
-import {
-  type UnfinishedOperation,
-  findInterrupted,
-  recordCompletion,
-  setUnfinished,
-  changeLedger,
-  readLedger,
-} from "./ledger.ts";
-
-const noteShape = z.object({
-  backup: z.string(),
-  /** etcd has not been started from the snapshot yet. Data that a control plane still has may be removed at any moment. */
-  etcd: z.boolean().optional(),
-  /** NAMESPACE/NAME of the claims that start empty, which a later run could no longer tell. */
-  emptyClaims: z.array(z.string()).optional(),
-  /** The data disks do not have all of the backup's volumes yet. */
-  volumes: z.boolean().optional(),
-  /** The snapshots of the data that it replaces. Their holds do not outlive etcd. */
-  saved: z
-    .array(z.object({ claim: z.string(), snapshot: z.string(), taken: z.string(), backup: z.string() }))
-    .readonly()
-    .optional(),
-});
-
-/** etcd has to be restored from this backup. Creating the cluster with an empty etcd would lose its data. */
-export type InterruptedRestore = { readonly verb: "restore" } & Infer<typeof noteShape>;
+import type { UnfinishedOperation } from "../../../formats/home/ledger.ts";
+import { findInterrupted, recordCompletion, setUnfinished, changeLedger, readLedger } from "./ledger.ts";
+import { begunRestoreShape, type InterruptedRestore } from "../../../formats/secrets/begun-restore.ts";
 
 /** The command that resumes the operation. */
 export function resumeCommand(unfinished: UnfinishedOperation | InterruptedRestore): string {
@@ -67,7 +43,7 @@ const UNREADABLE_RESTORE: InterruptedRestore = {
 export async function readInterruptedRestore({
   store,
 }: Pick<RestoringRun, "store">): Promise<InterruptedRestore | undefined> {
-  const data = await readRecord(store, "begun-restore", noteShape);
+  const data = await readRecord(store, "begun-restore", begunRestoreShape);
   if (data === "unreadable") return UNREADABLE_RESTORE;
   return data === undefined ? undefined : { verb: "restore", ...data };
 }

@@ -9,7 +9,7 @@ import {
   needsPassword,
   siteIssuer,
 } from "../../../manifests/platform/issuers.ts";
-import type { SecretName } from "../../../clients/secrets/store.ts";
+import type { SecretName } from "../../../formats/secrets/names.ts";
 import { saveGivenSecret, type ValueRun } from "../../../clients/secrets/values.ts";
 import type { Environment } from "../../../support/http.ts";
 import { Secret } from "../../../support/secret.ts";

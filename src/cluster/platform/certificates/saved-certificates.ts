@@ -1,5 +1,6 @@
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
-import type { SecretName, SecretStore } from "../../../clients/secrets/store.ts";
+import type { SecretName } from "../../../formats/secrets/names.ts";
+import type { SecretStore } from "../../../clients/secrets/store.ts";
 import { runStep } from "../../../support/journal/step.ts";
 import { siteIssuer } from "../../../manifests/platform/issuers.ts";
 import { SITE_CERTIFICATE, siteNamespace } from "../../../manifests/platform/site-names.ts";

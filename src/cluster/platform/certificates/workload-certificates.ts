@@ -1,4 +1,3 @@
-import { z } from "zod";
 import { isFailure } from "../../../support/errors/failure.ts";
 import { Kustomizations } from "../../../clients/flux/model.ts";
 import { Certificates } from "../../../clients/kubernetes/model/cert-manager.ts";
@@ -8,27 +7,21 @@ import { FLUX_NAMESPACE } from "../../../manifests/platform/flux-controller.ts";
 import { KEPT_SYNC_NAME, SYNC_NAME } from "../../../manifests/platform/flux-sync.ts";
 import { ISSUER_ANNOTATION, ISSUER_KIND } from "../../../manifests/platform/issuers.ts";
 import { siteNamespace } from "../../../manifests/platform/site-names.ts";
-import type { SecretName } from "../../../clients/secrets/store.ts";
+import { type SecretName, FINISHED } from "../../../formats/secrets/names.ts";
 import { Secret } from "../../../support/secret.ts";
 import { createTlsSecret, isIssuedBy, parseTlsSecret, validUntil } from "./certificate.ts";
 import type { CertificateContext } from "./saved-certificates.ts";
-import { readReplaceableRecord, FINISHED } from "../../../clients/secrets/record.ts";
+import { readReplaceableRecord } from "../../../clients/secrets/record.ts";
+import {
+  workloadCertificateShape,
+  type WorkloadCertificate,
+} from "../../../formats/secrets/workload-certificate.ts";
 
 /**
  * Flux sets this label on objects that it applies, and cert-manager copies it. Such certificates are requested again
  * after a rebuild.
  */
 const FROM_GIT = ["kustomize.toolkit.fluxcd.io/name", "helm.toolkit.fluxcd.io/name"];
-
-const savedShape = z.object({
-  namespace: z.string(),
-  secret: z.string(),
-  issuer: z.string(),
-  chain: z.string(),
-  key: z.string(),
-  roots: z.string().optional(),
-});
-type Saved = z.infer<typeof savedShape>;
 
 /**
  * Saves the certificates that the sites' issuer issued for other objects from Git: castle's Gateway and the user's
@@ -52,9 +45,16 @@ export async function saveWorkloadCertificates(context: CertificateContext): Pro
       if (tls?.annotations[ISSUER_ANNOTATION] !== issuer) return [];
       const { chain, key } = tls;
       const name = storeName({ namespace, secret });
-      const kept = await readReplaceableRecord(store, name, savedShape);
+      const kept = await readReplaceableRecord(store, name, workloadCertificateShape);
       if (kept?.chain === chain || validUntil({ chain }, now) === undefined) return [];
-      const value = JSON.stringify({ namespace, secret, issuer, chain, key, roots } satisfies Partial<Saved>);
+      const value = JSON.stringify({
+        namespace,
+        secret,
+        issuer,
+        chain,
+        key,
+        roots,
+      } satisfies Partial<WorkloadCertificate>);
       return [[name, new Secret(value)] as const];
     }),
   );
@@ -106,14 +106,16 @@ export async function forgetWorkloadCertificates(
 
 export async function readWorkloadCertificates(
   store: CertificateContext["store"],
-): Promise<readonly Saved[]> {
+): Promise<readonly WorkloadCertificate[]> {
   const names = (await store.list()).flatMap(({ name }) => (isStoreName(name) ? [name] : []));
-  const saved = await Promise.all(names.map((name) => readReplaceableRecord(store, name, savedShape)));
+  const saved = await Promise.all(
+    names.map((name) => readReplaceableRecord(store, name, workloadCertificateShape)),
+  );
   return saved.filter((one) => one !== undefined);
 }
 
 /** Host names cannot contain underscores, so this never collides with a site's certificate. */
-function storeName({ namespace, secret }: Pick<Saved, "namespace" | "secret">): SecretName {
+function storeName({ namespace, secret }: Pick<WorkloadCertificate, "namespace" | "secret">): SecretName {
   return `certificate-${namespace}_${secret}`;
 }
 

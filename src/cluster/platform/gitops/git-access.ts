@@ -1,6 +1,5 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { z } from "zod";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isSshAddress, withScheme, sshServer } from "../../../clients/git/address.ts";
 import type { GitCredentials } from "../../../clients/git/credentials.ts";
@@ -13,30 +12,10 @@ import { Secret } from "../../../support/secret.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import type { PlatformEndpoints } from "../../infrastructure/infrastructure.ts";
 import { readIntactRecord, readReplaceableRecord } from "../../../clients/secrets/record.ts";
+import { gitCredentialsShape, type SavedCredentials } from "../../../formats/secrets/git-credentials.ts";
 
 /** The Secret in flux-system that Flux reads the repository with. */
 export const GIT_SECRET = "git-access";
-
-const savedShape = z.discriminatedUnion("kind", [
-  z.object({
-    kind: z.literal("password"),
-    address: z.string(),
-    username: z.string(),
-    password: z.string(),
-  }),
-  z.object({
-    kind: z.literal("deploy-key"),
-    address: z.string(),
-    /** In OpenSSH's own format. */
-    privateKey: z.string(),
-    /** One line, for the server. */
-    publicKey: z.string(),
-    /** Lines as in a known_hosts file. */
-    knownHosts: z.string(),
-  }),
-]);
-/** Credentials with the address for which they are valid. */
-type SavedCredentials = z.infer<typeof savedShape>;
 
 /** How castle and Flux log in to the Git server. */
 export interface GitAccess {
@@ -64,11 +43,16 @@ type ReadSaved = (
 /** Otherwise Flux would get the token that can write, or a deploy key that the server does not know. */
 const requireIntact: ReadSaved = (store, name) => {
   const variable = name === "gitops-read-token" ? "CASTLE_GIT_READ_TOKEN" : "CASTLE_GIT_TOKEN";
-  return readIntactRecord(store, name, savedShape, `. Or, for HTTPS: ${variable}=USER:TOKEN castle up`);
+  return readIntactRecord(
+    store,
+    name,
+    gitCredentialsShape,
+    `. Or, for HTTPS: ${variable}=USER:TOKEN castle up`,
+  );
 };
 
 /** For reading. The lock in Git is taken before `castle up` can replace an unreadable token, so it must not fail. */
-const ignoreUnreadable: ReadSaved = (store, name) => readReplaceableRecord(store, name, savedShape);
+const ignoreUnreadable: ReadSaved = (store, name) => readReplaceableRecord(store, name, gitCredentialsShape);
 
 /**
  * The credentials for the repository, from the first of these sources that has them: the infrastructure's own login, a

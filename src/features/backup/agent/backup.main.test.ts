@@ -3,7 +3,7 @@ import { text } from "node:stream/consumers";
 import { afterEach, expect, it, onTestFinished, vi } from "vitest";
 import { serveOnLoopback } from "../../../../test/fixtures/loopback-server.ts";
 import { refusal, StubApi, type StubResponse } from "../../../../test/fixtures/stub-api.ts";
-import type { ScheduleSettings } from "../../../cluster/backup/schedule/settings.ts";
+import type { ScheduleSettings } from "../../../formats/backup/schedule.ts";
 import { readSettings, takeScheduledBackup } from "../../../cluster/backup/schedule/scheduled-backup.ts";
 import { JOB_RECEIVERS } from "../../../spec/receivers.ts";
 import { openClusterApi } from "./cluster-api.ts";

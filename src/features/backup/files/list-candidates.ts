@@ -1,5 +1,5 @@
 import { selectOrdered } from "../../../cluster/backup/files/order.ts";
-import { isLab } from "../../../cluster/backup/files/origin.ts";
+import { isLab } from "../../../formats/backup/origin.ts";
 import { isReplaced, type StoredBackup } from "../../../cluster/backup/files/stored-backups.ts";
 
 /** The backups that `newest` may mean without castle.yaml. One from a lab, or a misdated one, counts only if there is no other. */

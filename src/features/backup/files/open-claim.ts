@@ -6,7 +6,7 @@ import {
   mergeCopies,
 } from "../../../cluster/backup/files/copies.ts";
 import { isSelectable, sortByOrigin } from "../../../cluster/backup/files/origin.ts";
-import { readOrigin } from "../../../cluster/backup/files/rotated-secrets.ts";
+import { readOrigin } from "../../../formats/backup/origin.ts";
 import { readBackups } from "../../../cluster/backup/files/stored-backups.ts";
 import { openRestoreSource } from "../../../cluster/backup/restore/open-repository.ts";
 import { addStoredAccess } from "../../../cluster/backup/location/access.ts";
@@ -21,7 +21,7 @@ import { listCandidates } from "./list-candidates.ts";
 import { selectHeld } from "../../../cluster/backup/restore/find-claim-backup.ts";
 import { openListing } from "../list-backups.ts";
 import type { VolumeRepository } from "../../../cluster/backup/volumes/repository.ts";
-import type { StoredCopy } from "../../../cluster/backup/files/kept-copies.ts";
+import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
 
 export interface ClaimOptions {
   readonly file: string;

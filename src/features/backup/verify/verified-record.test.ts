@@ -4,7 +4,7 @@ import { partial } from "../../../../test/fixtures/partial.ts";
 import { encodeKeys } from "../../../../test/fixtures/simulation/world/snapshot.ts";
 import { deriveRecipient, generateKey } from "../../../clients/secrets/age.ts";
 import { sealBackup } from "../../../cluster/backup/files/archive.ts";
-import type { BackupVolumes } from "../../../cluster/backup/files/contents.ts";
+import type { BackupVolumes } from "../../../formats/backup/contents.ts";
 import { readBackups, writeProof } from "../../../cluster/backup/files/stored-backups.ts";
 import { openBackupStorage } from "../../../cluster/backup/open-storage.ts";
 import { loadUserIdentity } from "../../../cluster/secrets/secret-store.ts";

@@ -1,5 +1,5 @@
 import { type BackupClaim, describeOmitted, listClaims } from "../../../cluster/backup/files/claims.ts";
-import type { BackupContents } from "../../../cluster/backup/files/contents.ts";
+import type { BackupContents } from "../../../formats/backup/contents.ts";
 import { openStoredBackup } from "../../../cluster/backup/files/rotated-secrets.ts";
 import type { EtcdHistory } from "../../../clients/etcd/history.ts";
 import { createSnapshotApi } from "../../../clients/etcd/objects.ts";
@@ -9,8 +9,8 @@ import {
   readBackups,
   removeProof,
   writeProof,
-  type Drill,
 } from "../../../cluster/backup/files/stored-backups.ts";
+import type { Drill } from "../../../formats/backup/sidecars.ts";
 import { type BackupLocation, readBackup } from "../../../cluster/backup/find-backups.ts";
 import type { CastleContext, HostContext } from "../../../cluster/context/context.ts";
 import { findRestic } from "../../../cluster/tools/programs.ts";

@@ -1,4 +1,4 @@
-import type { BackupContents } from "../../../cluster/backup/files/contents.ts";
+import type { BackupContents } from "../../../formats/backup/contents.ts";
 import { type Difference, compareRestored } from "../../../clients/etcd/difference.ts";
 import { runStep } from "../../../support/journal/step.ts";
 import { controlPlanes } from "../../../spec/control-planes.ts";

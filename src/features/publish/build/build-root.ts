@@ -2,7 +2,8 @@ import type { StatsFs } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { availableMemory } from "node:process";
-import type { SiteLock, SourceFacts } from "../release.ts";
+import type { SiteLock } from "../../../formats/site-lock.ts";
+import type { SourceFacts } from "../release.ts";
 import { MIB } from "../../../support/units.ts";
 
 /** Linux' magic number of a file system in memory (linux/magic.h). */

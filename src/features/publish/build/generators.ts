@@ -4,7 +4,7 @@ import { z } from "zod";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { exists } from "../../../support/exists.ts";
 import { parseJson } from "../../../support/json.ts";
-import type { SiteBuild } from "../release.ts";
+import type { SiteBuild } from "../../../formats/site-lock.ts";
 
 /** Ruby cannot read UTF-8 in the C locale, and themes leave out parts of a site that is not for production. */
 const JEKYLL = "env LC_ALL=C.UTF-8 JEKYLL_ENV=production jekyll build";

@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { parseSiteLock } from "../lock/site-lock.ts";
+import { parseSiteLock } from "../../../formats/site-lock.ts";
 import { findCollisions, readOutput } from "./output-tree.ts";
 
 const execute = promisify(execFile);

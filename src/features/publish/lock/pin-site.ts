@@ -12,15 +12,18 @@ import { findHugoOnPath, readHugoVersion } from "../build/find-hugo.ts";
 import { assertFinishedPages, findGenerator } from "../build/generators.ts";
 import { type Architecture, CASTLE_BASE_IMAGE } from "../../../clients/registry/base-image.ts";
 import type { PublishHost } from "../publish-site.ts";
-import { LAYOUT, publishesRoot, type SiteBuild, type SiteLock } from "../release.ts";
-import { openSource } from "../source/source-repository.ts";
 import {
-  describeProblems,
+  LAYOUT,
+  type SiteBuild,
+  type SiteLock,
   INSIDE_REPOSITORY,
   LOCK_FILE,
   parseSiteLock,
   renderSiteLock,
-} from "./site-lock.ts";
+} from "../../../formats/site-lock.ts";
+import { publishesRoot } from "../release.ts";
+import { openSource } from "../source/source-repository.ts";
+import { describeProblems } from "./site-lock.ts";
 
 interface LockOptions {
   /** The site's folder. */

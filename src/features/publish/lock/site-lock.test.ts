@@ -5,9 +5,8 @@ import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { fakeTerminal } from "../../../../test/fixtures/cli-context.ts";
 import { createPublishHost } from "../publish-target.ts";
-import { LAYOUT, type SiteLock } from "../release.ts";
+import { LAYOUT, type SiteLock, parseSiteLock, renderSiteLock } from "../../../formats/site-lock.ts";
 import { pinSite, planSiteLock } from "./pin-site.ts";
-import { parseSiteLock, renderSiteLock } from "./site-lock.ts";
 
 const BASE = `registry.lan:5000/castle/nginx@sha256:${"ab".repeat(32)}`;
 let folder: string;

@@ -11,7 +11,8 @@ import { writeFakeBase } from "../../../../test/fixtures/site-base.ts";
 import { blobFile, readLayoutImage } from "../../../clients/registry/layout-image.ts";
 import { sha1 } from "../../../support/sha1.ts";
 import { readOutput } from "../build/output-tree.ts";
-import { LAYOUT, type PackedRelease, type SiteLock, type SourceFacts } from "../release.ts";
+import { LAYOUT, type SiteLock } from "../../../formats/site-lock.ts";
+import type { PackedRelease, SourceFacts } from "../release.ts";
 import { packRelease } from "./pack-release.ts";
 import { parseSbomFiles } from "./sbom.ts";
 

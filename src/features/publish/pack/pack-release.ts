@@ -10,9 +10,9 @@ import {
   releaseAnnotations,
   type LayerKind,
   releaseTag,
-  type SiteLock,
   type SourceFacts,
 } from "../release.ts";
+import type { SiteLock } from "../../../formats/site-lock.ts";
 import { type BaseImage, readBaseImage } from "../../../clients/registry/base-image.ts";
 import { type CachedLayer, LayerCache } from "./layer-cache.ts";
 import { type LayerEntry, writeReleaseLayer } from "./release-layer.ts";

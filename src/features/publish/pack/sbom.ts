@@ -1,7 +1,8 @@
 import { z } from "zod";
 import { sha1 } from "../../../support/sha1.ts";
 import type { OutputFile } from "../build/output-tree.ts";
-import type { SiteLock, SourceFacts } from "../release.ts";
+import type { SiteLock } from "../../../formats/site-lock.ts";
+import type { SourceFacts } from "../release.ts";
 
 interface SbomFacts {
   readonly tag: string;

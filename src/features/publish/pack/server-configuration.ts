@@ -1,6 +1,6 @@
 import { SITE_PORT } from "../../../clients/registry/base-image.ts";
 import type { OutputFile } from "../build/output-tree.ts";
-import type { SiteLock } from "../release.ts";
+import type { SiteLock } from "../../../formats/site-lock.ts";
 import { MEDIA_TYPES } from "./media-types.ts";
 import { ASSET_ENDINGS, fingerprint } from "./served-file.ts";
 

@@ -1,7 +1,7 @@
 import { groupBy } from "es-toolkit";
-import type { HeldVolume } from "../../../cluster/backup/files/contents.ts";
+import type { HeldVolume } from "../../../formats/backup/contents.ts";
 import { listUserDisks } from "../../../cluster/backup/restore/claim-folders.ts";
-import type { LocatedVolume } from "../../../cluster/volumes/locations.ts";
+import type { LocatedVolume } from "../../../formats/home/volume-record.ts";
 import { STORAGE_CLASS } from "../../../manifests/platform/storage/layout.ts";
 import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import { sumDisks } from "../../../spec/edit/other-hardware.ts";

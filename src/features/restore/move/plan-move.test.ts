@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { partial } from "../../../../test/fixtures/partial.ts";
 import { PROXMOX_SPEC, parseCastle } from "../../../../test/fixtures/proxmox-spec.ts";
-import type { BackupContents, HeldVolume, Manifest } from "../../../cluster/backup/files/contents.ts";
+import type { BackupContents, HeldVolume, Manifest } from "../../../formats/backup/contents.ts";
 import { encodeField } from "../../../clients/etcd/protobuf.ts";
 import { ZONE_LABEL } from "../../../spec/node-labels.ts";
 import { GIB } from "../../../support/units.ts";

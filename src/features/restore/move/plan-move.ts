@@ -1,5 +1,5 @@
-import type { BackupContents, HeldVolume } from "../../../cluster/backup/files/contents.ts";
-import { nameHypervisor } from "../../../cluster/backup/files/origin.ts";
+import type { BackupContents, HeldVolume } from "../../../formats/backup/contents.ts";
+import { nameHypervisor } from "../../../formats/backup/origin.ts";
 import type { Keys } from "../../../clients/etcd/history.ts";
 import { sumBytes } from "../../../cluster/backup/restore/place-volumes.ts";
 import { parseWithoutFiles } from "../../../cluster/config/referenced-files.ts";

@@ -17,7 +17,7 @@ import { getResource } from "../../../clients/talos/resources.ts";
 import { getServiceHistory } from "../../../clients/talos/service-history.ts";
 import type { Credentials } from "../../../clients/talos/talosconfig.ts";
 import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
-import type { CaRotation } from "../../../cluster/infrastructure/ca-rotation.ts";
+import type { CaRotation } from "../../../formats/secrets/ca-rotation.ts";
 import { localKubeconfig } from "../../../cluster/infrastructure/client-config.ts";
 import { withApiRetry } from "../../../cluster/infrastructure/cluster-access.ts";
 import { openDirectApi, withDirectApi } from "../../../cluster/infrastructure/direct-api.ts";

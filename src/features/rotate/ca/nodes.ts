@@ -3,11 +3,11 @@ import { isFailure } from "../../../support/errors/failure.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
 import { poll } from "../../../support/poll.ts";
 import { activeConfig } from "../../../clients/talos/active-config.ts";
-import type { AuthorityName } from "../../../clients/talos/authorities.ts";
+import type { AuthorityName, CaRotation } from "../../../formats/secrets/ca-rotation.ts";
 import { TalosClient } from "../../../clients/talos/client.ts";
 import type { Credentials } from "../../../clients/talos/talosconfig.ts";
 import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
-import { type CaRotation, issueAdmin } from "../../../cluster/infrastructure/ca-rotation.ts";
+import { issueAdmin } from "../../../cluster/infrastructure/ca-rotation.ts";
 import { APID_PORT } from "../../../cluster/infrastructure/client-config.ts";
 
 /** Uses a new connection, because an open one outlives the certificates that it was made with. */

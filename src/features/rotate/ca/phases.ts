@@ -3,22 +3,25 @@ import { isFailure } from "../../../support/errors/failure.ts";
 import { runStep } from "../../../support/journal/step.ts";
 import { withClientCertificate } from "../../../clients/kubernetes/kubeconfig.ts";
 import { requireSecret } from "../../../clients/secrets/require-secret.ts";
-import { formerName } from "../../../clients/secrets/store.ts";
+import { formerName } from "../../../formats/secrets/names.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
 import { Secret } from "../../../support/secret.ts";
-import { type AuthorityName, readAuthority, replaceAuthority } from "../../../clients/talos/authorities.ts";
+import {
+  type AuthorityName,
+  type CaRotation,
+  formatCaRotation,
+  type Phase,
+  PHASES,
+} from "../../../formats/secrets/ca-rotation.ts";
+import { readAuthority, replaceAuthority } from "../../../clients/talos/authorities.ts";
 import { type Credentials, replaceCredentials } from "../../../clients/talos/talosconfig.ts";
 import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
 import {
   applyPhase,
-  type CaRotation,
   findPhaseIndex,
-  formatCaRotation,
   isInPhase,
   issueAdmin,
   issuePhaseAdmin,
-  type Phase,
-  PHASES,
 } from "../../../cluster/infrastructure/ca-rotation.ts";
 import { saveDurably } from "../progress.ts";
 

@@ -9,11 +9,11 @@ import { Secret } from "../../../support/secret.ts";
 import {
   assertAuthoritiesCurrent,
   AUTHORITY_TITLES,
-  type AuthorityName,
   listTrusted,
   readAuthority,
   replaceAuthority,
 } from "../../../clients/talos/authorities.ts";
+import type { AuthorityName, CaRotation } from "../../../formats/secrets/ca-rotation.ts";
 import { clusterIdentity } from "../../../clients/talos/cluster-identity.ts";
 import { type CastleConfigs, configContract, renderConfigs } from "../../../clients/talos/config.ts";
 import { generateSecrets } from "../../../clients/talos/secrets.ts";
@@ -23,7 +23,6 @@ import type { Talosctl } from "../../../clients/talos/talosctl.ts";
 import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
 import {
   assertNoCaRotation,
-  type CaRotation,
   isInPhase,
   readCaRotation,
 } from "../../../cluster/infrastructure/ca-rotation.ts";

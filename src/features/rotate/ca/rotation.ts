@@ -1,10 +1,11 @@
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
-import { type Phase, PHASES, readCaRotation } from "../../../cluster/infrastructure/ca-rotation.ts";
+import { type Phase, PHASES, type AuthorityName } from "../../../formats/secrets/ca-rotation.ts";
+import { readCaRotation } from "../../../cluster/infrastructure/ca-rotation.ts";
 import { CREDENTIAL_NAMES } from "./phases.ts";
 import { checkResumable, checkCaRotation, rotateCa } from "./rotate-ca.ts";
 import { adviseRestarts } from "./kubernetes-clients.ts";
-import { AUTHORITY_TITLES, type AuthorityName } from "../../../clients/talos/authorities.ts";
+import { AUTHORITY_TITLES } from "../../../clients/talos/authorities.ts";
 import { updateScheduleAfter } from "../../../cluster/backup/schedule/update-schedule.ts";
 import { remindToCommit, type Rotation } from "../rotation.ts";
 import { openSecretStore } from "../../../cluster/secrets/secret-store.ts";

@@ -1,8 +1,8 @@
 import { writeFileAtomic } from "../../../support/write-file.ts";
-import type { Authority } from "../../../clients/talos/authorities.ts";
+import type { Authority, CaRotation } from "../../../formats/secrets/ca-rotation.ts";
 import { applyConfig, getVersion } from "../../../clients/talos/machine.ts";
 import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
-import { type CaRotation, issueAdmin, issuePhaseAdmin } from "../../../cluster/infrastructure/ca-rotation.ts";
+import { issueAdmin, issuePhaseAdmin } from "../../../cluster/infrastructure/ca-rotation.ts";
 import { localTalosconfig } from "../../../cluster/infrastructure/client-config.ts";
 import { probePhase, readNodeConfig, waitUntilRotated, withNode } from "./nodes.ts";
 import type { CaCluster } from "./phases.ts";

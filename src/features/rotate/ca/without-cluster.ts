@@ -1,5 +1,6 @@
 import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
-import { applyPhase, type CaRotation, issuePhaseAdmin } from "../../../cluster/infrastructure/ca-rotation.ts";
+import { applyPhase, issuePhaseAdmin } from "../../../cluster/infrastructure/ca-rotation.ts";
+import type { CaRotation } from "../../../formats/secrets/ca-rotation.ts";
 import { APID_PORT } from "../../../cluster/infrastructure/client-config.ts";
 import { listMachines } from "../../../cluster/infrastructure/machines.ts";
 import { requireSecret } from "../../../clients/secrets/require-secret.ts";

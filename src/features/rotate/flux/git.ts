@@ -1,4 +1,3 @@
-import { z } from "zod";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
 import { isSshAddress } from "../../../clients/git/address.ts";
@@ -19,19 +18,14 @@ import type { CastleContext } from "../../../cluster/context/context.ts";
 import { assertBackupsReady, recordSecrets, updateSchedule } from "../backups.ts";
 import { planNothing, remindToCommit, requireRun, type Rotation, type RotationPlan } from "../rotation.ts";
 import { withClusterApi } from "../../../cluster/infrastructure/cluster-access.ts";
+import {
+  gitProgressShape,
+  labGitProgressShape,
+  type GitEntries,
+} from "../../../formats/secrets/rotation-progress.ts";
 
 const NAME = "git";
 const ENTRIES = ["gitops-credentials", "gitops-read-token"] as const;
-
-const entriesShape = z.record(z.string(), z.string());
-/** Entries of the store. `old` stays after the rotation, so that castle can tell whether it has been revoked. */
-const serverShape = z.object({ old: entriesShape, next: entriesShape.optional() });
-const labShape = z.object({ labToken: z.string() });
-// A cluster that has changed its Git server may have a record of the other kind, which no longer applies.
-const progressShape = serverShape.or(labShape.transform(() => undefined));
-const labProgressShape = labShape.or(serverShape.transform(() => undefined));
-
-type Entries = z.infer<typeof entriesShape>;
 
 interface GitRun {
   readonly context: CastleContext;
@@ -42,7 +36,7 @@ interface GitRun {
 const HOW =
   "create a token at the Git host, and run CASTLE_GIT_TOKEN=USER:TOKEN castle rotate git; for Flux's read-only token, set CASTLE_GIT_READ_TOKEN";
 
-function toAccess({ run: { signal }, endpoints }: GitRun, entries: Entries): Promise<GitAccess> {
+function toAccess({ run: { signal }, endpoints }: GitRun, entries: GitEntries): Promise<GitAccess> {
   const get = (name: string) =>
     Promise.resolve(entries[name] === undefined ? undefined : new Secret(entries[name]));
   return readGitAccess({ store: { get }, signal }, endpoints);
@@ -60,12 +54,12 @@ function isRefusal({ code }: CastleError): boolean {
   return code === "gitops/credentials" || code === "gitops/not-a-repository";
 }
 
-function listChanged(entries: Entries, others: Entries) {
+function listChanged(entries: GitEntries, others: GitEntries) {
   return Object.entries(entries).filter(([name, entry]) => entry !== others[name]);
 }
 
 /** @throws CastleError gitops/… */
-async function verifyNew(git: GitRun, next: Entries, old: Entries): Promise<void> {
+async function verifyNew(git: GitRun, next: GitEntries, old: GitEntries): Promise<void> {
   for (const [name, entry] of listChanged(next, old)) {
     await tryLogin(git, name, entry).catch(async (error: unknown) => {
       if (!isFailure(error) || !isRefusal(error)) throw error;
@@ -84,7 +78,7 @@ async function verifyNew(git: GitRun, next: Entries, old: Entries): Promise<void
   }
 }
 
-async function checkOld(git: GitRun, old: Entries, current: Entries): Promise<readonly string[]> {
+async function checkOld(git: GitRun, old: GitEntries, current: GitEntries): Promise<readonly string[]> {
   const notes = [];
   const { deployKey } = await toAccess(git, old);
   for (const [name, entry] of listChanged(old, current)) {
@@ -114,8 +108,8 @@ async function checkOld(git: GitRun, old: Entries, current: Entries): Promise<re
 async function readEntries({ context: { env }, run, endpoints }: GitRun) {
   const url = endpoints.repository.outside;
   const stored = [...(await readSecrets(run.store))].filter(([name]) => ENTRIES.some((one) => one === name));
-  const current: Entries = Object.fromEntries(stored.map(([name, value]) => [name, value.reveal()]));
-  const progress = await readProgress(run.store, NAME, progressShape);
+  const current: GitEntries = Object.fromEntries(stored.map(([name, value]) => [name, value.reveal()]));
+  const progress = await readProgress(run.store, NAME, gitProgressShape);
   const [token, readToken] = [env["CASTLE_GIT_TOKEN"]?.trim(), env["CASTLE_GIT_READ_TOKEN"]?.trim()].map(
     (text = "") => (text === "" ? undefined : new Secret(text)),
   );
@@ -200,7 +194,7 @@ async function rotateLabServer(
 ): Promise<readonly string[]> {
   const { run, endpoints } = git;
   const { store, report, infrastructure } = run;
-  const { labToken } = (await readProgress(store, NAME, labProgressShape)) ?? {
+  const { labToken } = (await readProgress(store, NAME, labGitProgressShape)) ?? {
     labToken: login.token.reveal(),
   };
   await runPhase(report, "new-key", "New token on the lab's Git server", async () => {
@@ -229,7 +223,7 @@ export const gitRotation: Rotation = {
     const endpoints = await run.infrastructure.platform();
     if (endpoints.login === undefined) return planOwnServer({ context, run, endpoints });
     return {
-      resumes: (await readProgress(run.store, NAME, labProgressShape)) !== undefined,
+      resumes: (await readProgress(run.store, NAME, labGitProgressShape)) !== undefined,
       steps: [
         "add a new token to the lab's Git server",
         "check that Flux fetches with it",

@@ -1,4 +1,3 @@
-import { z } from "zod";
 import type { Kustomization } from "../../../clients/flux/model.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
@@ -26,14 +25,10 @@ import type { CastleContext } from "../../../cluster/context/context.ts";
 import { assertBackupsReady, recordSecrets, updateSchedule } from "../backups.ts";
 import { planNothing, remindToCommit, requireRun, type Rotation } from "../rotation.ts";
 import { withClusterApi } from "../../../cluster/infrastructure/cluster-access.ts";
+import { sopsProgressShape } from "../../../formats/secrets/rotation-progress.ts";
 
 const NAME = "sops-key";
 const ENTRIES = [SOPS_KEY, OWN_KEYS, "former-sops-keys"] as const;
-
-const changeShape = z
-  .object({ from: z.string(), to: z.string() })
-  .transform(({ from, to }) => ({ from: new Secret(from), to: new Secret(to) }));
-const progressShape = z.object({ changes: z.tuple([changeShape], changeShape) });
 
 type Changes = readonly [KeyChange, ...KeyChange[]];
 
@@ -42,7 +37,7 @@ type Changes = readonly [KeyChange, ...KeyChange[]];
  * is not in it is replaced by its first key.
  */
 async function planChanges(context: CastleContext, store: SecretStore, current: Secret): Promise<Changes> {
-  const begun = await readProgress(store, NAME, progressShape);
+  const begun = await readProgress(store, NAME, sopsProgressShape);
   if (begun !== undefined) return begun.changes;
   const given = (await readGivenKeys(context)).filter((key) => !includesKey([current], key));
   const [to] = given;
@@ -141,7 +136,7 @@ export const sopsKeyRotation: Rotation = {
     const old = replacements.map(({ from }) => from);
     const paths = (await findSopsFiles(repository, await repository.fetchTip(), old)).map(({ path }) => path);
     return {
-      resumes: (await readProgress(run.store, NAME, progressShape)) !== undefined,
+      resumes: (await readProgress(run.store, NAME, sopsProgressShape)) !== undefined,
       steps: [
         "give Flux a new key",
         ...replacements.slice(1).map(({ from, to }) => `replace your key for ${from} with the one for ${to}`),

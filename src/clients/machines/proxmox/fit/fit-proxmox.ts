@@ -4,7 +4,7 @@ import { DEFAULT_SIZE } from "../../../../spec/defaults.ts";
 import { vmId } from "../../../../spec/identity.ts";
 import type { ProxmoxSections } from "../../../../spec/template.ts";
 import type { PreflightFault } from "../../plan.ts";
-import { ownershipTag } from "../ownership.ts";
+import { ownershipTag } from "../../../../formats/proxmox/tags.ts";
 import type { ApiAccess, Guest } from "../proxmox-client.ts";
 import type { Inventory } from "./inventory.ts";
 import { chooseAddresses, chooseNetwork, type NetworkChoice } from "./network.ts";

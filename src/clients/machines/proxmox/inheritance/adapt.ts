@@ -1,5 +1,6 @@
 import type { CastleNode } from "../../../../spec/castle.ts";
-import { type Membership, type Memberships, nameRule } from "./memberships.ts";
+import type { Membership } from "../../../../formats/secrets/machine-records.ts";
+import { type Memberships, nameRule } from "./memberships.ts";
 
 type Place = Pick<CastleNode, "host" | "address">;
 

@@ -2,20 +2,13 @@ import type { Report } from "../../../../support/journal/step.ts";
 import type { CastleNode } from "../../../../spec/castle.ts";
 import type { MachineProblem } from "../../plan.ts";
 import { readOwnMachine } from "../machine-changes.ts";
-import { joinTags, ownershipTag } from "../ownership.ts";
+import { joinTags } from "../ownership.ts";
+import { ownershipTag, JOINING_TAG, PENDING_TAG } from "../../../../formats/proxmox/tags.ts";
 import type { Guest } from "../proxmox-client.ts";
 import { isRefusal } from "../proxmox-failure.ts";
 import { adapt } from "./adapt.ts";
-import { JOINING_TAG, PENDING_TAG } from "./layout.ts";
-import {
-  formatMembership,
-  type Kind,
-  KINDS,
-  listFilteredCards,
-  listMissing,
-  type Membership,
-  readMemberships,
-} from "./memberships.ts";
+import { formatMembership, listFilteredCards, listMissing, readMemberships } from "./memberships.ts";
+import { type Kind, KINDS, type Membership } from "../../../../formats/secrets/machine-records.ts";
 import {
   findPredecessors,
   type InheritanceQuery,

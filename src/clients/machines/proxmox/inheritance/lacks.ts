@@ -1,5 +1,6 @@
 import type { CastleNode } from "../../../../spec/castle.ts";
-import { formatMembership, isOfCard, type Membership, splitList } from "./memberships.ts";
+import { formatMembership, isOfCard, splitList } from "./memberships.ts";
+import type { Membership } from "../../../../formats/secrets/machine-records.ts";
 import type { Predecessor } from "./records.ts";
 import {
   explainRefusal,

@@ -3,13 +3,6 @@ import type { CastleNode } from "../../../../spec/castle.ts";
 import { known } from "../../../../spec/known.ts";
 import { parseParts } from "../option-parts.ts";
 
-/** On a new machine until it has the options of the old one. */
-export const UNSHAPED_TAG = "castle.unshaped";
-/** On a new machine until it has the memberships of the old one. */
-export const JOINING_TAG = "castle.joining";
-/** Followed by a kind, as in castle.pending.backup: the machine lacks memberships of that kind that its record has. */
-export const PENDING_TAG = "castle.pending.";
-
 /** A node whose machine is about to be created. */
 export type NewNode = CastleNode & {
   readonly awaitsDisks?: boolean;

@@ -5,33 +5,8 @@ import type { CastleNode } from "../../../../spec/castle.ts";
 import { findCard, parseParts } from "../option-parts.ts";
 import type { Guest, MachineOptions, ProxmoxQuery } from "../proxmox-client.ts";
 import { isRefusal } from "../proxmox-failure.ts";
+import { type Kind, Membership, Unread } from "../../../../formats/secrets/machine-records.ts";
 
-/** In the order in which a machine gets them: a rule may refer to an alias or an IP set, and an HA rule to a resource. */
-export const KINDS = [
-  "pool",
-  "permission",
-  "alias",
-  "ipset",
-  "ipset-entry",
-  "rule",
-  "firewall",
-  "backup",
-  "exclusion",
-  "replication",
-  "ha",
-  "ha-rule",
-] as const;
-export type Kind = (typeof KINDS)[number];
-
-/** Something about a machine that Proxmox keeps outside of its options, and deletes with it. */
-export const Membership = z.object({
-  kind: z.enum(KINDS),
-  /** Unique within its kind. */
-  name: z.string(),
-  /** As the API takes them. The values of a list are on separate lines. */
-  fields: z.record(z.string(), z.string()),
-});
-export type Membership = z.infer<typeof Membership>;
 export type Fields = Membership["fields"];
 export type Api = Pick<ProxmoxQuery, "client" | "signal">;
 
@@ -117,13 +92,6 @@ function formatField(value: unknown): string {
 export function splitList(list = ""): readonly string[] {
   return list.match(/[^,;\s]+/g) ?? [];
 }
-
-/** What Proxmox refused to list. */
-export const Unread = z.object({
-  title: z.string(),
-  kinds: z.array(z.enum(KINDS)).readonly(),
-  reason: z.string(),
-});
 
 export interface Memberships {
   readonly memberships: readonly Membership[];

@@ -8,40 +8,23 @@ import { getLab } from "../../../../spec/lab.ts";
 import { Secret } from "../../../../support/secret.ts";
 import type { MachineQuery } from "../../provider.ts";
 import { listHolders } from "../adopted-disks/inventory.ts";
-import { ONBOOT_TAG } from "../maintenance-tags.ts";
+import { ONBOOT_TAG, JOINING_TAG, PENDING_TAG, UNSHAPED_TAG } from "../../../../formats/proxmox/tags.ts";
 import { findOwnMachine, parseTags } from "../ownership.ts";
 import type { Guest, MachineOptions, ProxmoxQuery } from "../proxmox-client.ts";
 import { adapt } from "./adapt.ts";
 import { inheritShape } from "./describe.ts";
-import { JOINING_TAG, type NewNode, PENDING_TAG, UNSHAPED_TAG } from "./layout.ts";
+import type { NewNode } from "./layout.ts";
 import {
   type Api,
-  KINDS,
   listFilteredCards,
   listMissing,
-  Membership,
   type Memberships,
   readMemberships,
-  Unread,
-  type Kind,
 } from "./memberships.ts";
+import { KINDS, Membership, type Kind, MachineRecord } from "../../../../formats/secrets/machine-records.ts";
 import { readIntactRecord } from "../../../secrets/record.ts";
 import { omitFields } from "../../../../spec/config-tree.ts";
 
-/*
- * What a machine passes on is recorded when it is adopted and before it is deleted. The record is in the secret store,
- * which every operator has, and which outlives Proxmox.
- */
-
-const MachineRecord = z.object({
-  host: z.string(),
-  address: z.string(),
-  /** For a node with an entry in `adopted`. Another node has them only so that a plan can name what it will lack. */
-  options: z.record(z.string(), z.string()).optional(),
-  memberships: z.array(Membership).readonly(),
-  unread: z.array(Unread).readonly().optional(),
-});
-type MachineRecord = z.infer<typeof MachineRecord>;
 /** By node name. */
 type Records = ReadonlyMap<string, MachineRecord>;
 

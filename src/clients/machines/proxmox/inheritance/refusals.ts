@@ -4,7 +4,8 @@ import { isOlder } from "../../../../support/version.ts";
 import type { Secret } from "../../../../support/secret.ts";
 import { formatGrant, holdsAny } from "../privileges.ts";
 import type { Permissions } from "../proxmox-responses.ts";
-import { type Api, type Fields, type Membership, readRows, splitList } from "./memberships.ts";
+import { type Api, type Fields, readRows, splitList } from "./memberships.ts";
+import type { Membership } from "../../../../formats/secrets/machine-records.ts";
 import type { Predecessor } from "./records.ts";
 
 /** What decides whether a new machine can get a membership. */

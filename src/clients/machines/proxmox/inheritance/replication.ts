@@ -9,7 +9,7 @@ import { findOwnMachine, joinTags, parseTags } from "../ownership.ts";
 import type { MachineOptions, ProxmoxQuery, Guest } from "../proxmox-client.ts";
 import { isRefusal } from "../proxmox-failure.ts";
 import { adapt } from "./adapt.ts";
-import { PENDING_TAG } from "./layout.ts";
+import { PENDING_TAG } from "../../../../formats/proxmox/tags.ts";
 import { type Api, readRows } from "./memberships.ts";
 import { mayInherit, type Predecessor } from "./records.ts";
 import { findMissingPrivileges, type Obstacle, readJoinAccess } from "./refusals.ts";

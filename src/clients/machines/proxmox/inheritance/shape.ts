@@ -8,7 +8,8 @@ import { joinTags } from "../ownership.ts";
 import type { MachineOptions, ProxmoxQuery } from "../proxmox-client.ts";
 import { isRefusal } from "../proxmox-failure.ts";
 import { EFI_DISK, TPM_DISK } from "../virtual-machine.ts";
-import { placeCards, placeDisks, UNSHAPED_TAG } from "./layout.ts";
+import { placeCards, placeDisks } from "./layout.ts";
+import { UNSHAPED_TAG } from "../../../../formats/proxmox/tags.ts";
 import { planOptions } from "./new-options.ts";
 import { joinParts, splitOption } from "./options.ts";
 

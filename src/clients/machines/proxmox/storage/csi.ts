@@ -1,5 +1,5 @@
 import { type Report, runStep } from "../../../../support/journal/step.ts";
-import { ownershipTag } from "../ownership.ts";
+import { ownershipTag } from "../../../../formats/proxmox/tags.ts";
 import type { MachineOptions, ProxmoxQuery } from "../proxmox-client.ts";
 
 /** proxmox-csi-plugin attaches each disk with a WWN that starts with "PVC-ID" in hexadecimal. */

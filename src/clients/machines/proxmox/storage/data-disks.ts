@@ -3,7 +3,7 @@ import type { Report } from "../../../../support/journal/step.ts";
 import { listStorageNodes } from "../../../../spec/workload-nodes.ts";
 import { listNodesWithoutDisk } from "../../disks.ts";
 import { addNewDisks, type PlanSummary } from "../../plan.ts";
-import { ownershipTag } from "../ownership.ts";
+import { ownershipTag } from "../../../../formats/proxmox/tags.ts";
 import { assertNoFaults } from "../preflight.ts";
 import type { ProxmoxQuery } from "../proxmox-client.ts";
 import { createDisks, listDiskWarnings } from "./changes.ts";

@@ -3,7 +3,7 @@ import { encryptsDisk } from "../../../../spec/driver.ts";
 import { listStorageNodes } from "../../../../spec/workload-nodes.ts";
 import { describeDisk, listNodesWithoutDisk, type StoredDisk } from "../../disks.ts";
 import type { PreflightFault } from "../../plan.ts";
-import { ownershipTag } from "../ownership.ts";
+import { ownershipTag } from "../../../../formats/proxmox/tags.ts";
 import type { ProxmoxQuery } from "../proxmox-client.ts";
 import { specifyHolder } from "./disk.ts";
 import { type Attachment, type DiskInventory, isAttachmentOf, readAttachments } from "./inventory.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { savedClaimShape } from "../../files/contents.ts";
+import { savedClaimShape } from "../../../../formats/backup/contents.ts";
 import { protectFromPruning } from "./argo.ts";
 
 const INSTANCE = { "app.kubernetes.io/instance": "photos" };

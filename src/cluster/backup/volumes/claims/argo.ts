@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { SavedClaim } from "../../files/contents.ts";
+import type { SavedClaim } from "../../../../formats/backup/contents.ts";
 import { defineKind } from "../../../../clients/kubernetes/model/kind.ts";
 import { listOf, text } from "../../../../clients/kubernetes/model/meta.ts";
 import { list, tryList } from "../../../../clients/kubernetes/model/read.ts";

@@ -1,5 +1,5 @@
 import { createInterface } from "node:readline";
-import type { HeldVolume } from "../../files/contents.ts";
+import type { HeldVolume } from "../../../../formats/backup/contents.ts";
 import { CastleError } from "../../../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../../../support/errors/failure.ts";
 import type { KubernetesApi } from "../../../../clients/kubernetes/api.ts";

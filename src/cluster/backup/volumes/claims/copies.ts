@@ -1,4 +1,4 @@
-import type { BackupVolumes, HeldVolume, SavedClaim } from "../../files/contents.ts";
+import type { BackupVolumes, HeldVolume, SavedClaim } from "../../../../formats/backup/contents.ts";
 import { ignoreFailure, isFailure } from "../../../../support/errors/failure.ts";
 import type { Castle } from "../../../../spec/castle.ts";
 import { listStorageNodes } from "../../../../spec/workload-nodes.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { SavedClaim } from "../../files/contents.ts";
+import type { SavedClaim } from "../../../../formats/backup/contents.ts";
 import { CastleError } from "../../../../support/errors/castle-error.ts";
 import type { Report } from "../../../../support/journal/step.ts";
 import { quoteMessage } from "../../../../support/quote.ts";

@@ -1,4 +1,4 @@
-import { type SavedClaim, savedClaimShape } from "../../files/contents.ts";
+import { type SavedClaim, savedClaimShape } from "../../../../formats/backup/contents.ts";
 import { ignoreFailure } from "../../../../support/errors/failure.ts";
 import { Namespaces } from "../../../../clients/kubernetes/model/core.ts";
 import { listClaimNames, Pods } from "../../../../clients/kubernetes/model/pod.ts";
@@ -15,8 +15,8 @@ import {
   listAllVolumes,
   selectExternal,
   toPortable,
-  volumeShape,
 } from "../../../volumes/foreign.ts";
+import { volumeShape } from "../../../../formats/secrets/external-volumes.ts";
 import { type Claim, formatClaim, STORAGE_CLASS } from "../../../../manifests/platform/storage/layout.ts";
 import { deleteClaim } from "../../../volumes/persistent-volumes.ts";
 import type { VolumeAccess } from "../stop-workloads.ts";

@@ -10,7 +10,8 @@ import {
   PersistentVolumes,
 } from "../../../../clients/kubernetes/model/storage.ts";
 import { sha256 } from "../../../../support/sha256.ts";
-import { findFolder, type VolumeObject, volumeShape } from "../../../volumes/foreign.ts";
+import { findFolder } from "../../../volumes/foreign.ts";
+import { type VolumeObject, volumeShape } from "../../../../formats/secrets/external-volumes.ts";
 import {
   type Claim,
   type VolumeLocation,
@@ -20,6 +21,7 @@ import { runInMover, type TemporaryMover } from "../../../volumes/mover.ts";
 import type { VolumeAccess } from "../stop-workloads.ts";
 import { TEMPORARY_LABEL } from "../../../../formats/kubernetes-keys.ts";
 import { HOST, type PodWait, pinTo, type TemporaryPods } from "./temporary-pods.ts";
+
 /** A claim's volume, as a temporary mover reaches it. */
 export interface Mounted extends VolumeLocation {
   readonly via: Required<TemporaryMover>;

@@ -1,5 +1,5 @@
 import { ignoreFailure } from "../../../../support/errors/failure.ts";
-import { keptFolder } from "../../files/kept-copies.ts";
+import { keptFolder } from "../../../../formats/backup/kept-copy.ts";
 import type { BackupPlace } from "../../files/rotated-secrets.ts";
 
 /*

@@ -1,4 +1,4 @@
-import type { SavedClaim } from "../../files/contents.ts";
+import type { SavedClaim } from "../../../../formats/backup/contents.ts";
 import { CastleError } from "../../../../support/errors/castle-error.ts";
 import { list } from "../../../../clients/kubernetes/model/read.ts";
 import { PersistentVolumeClaims } from "../../../../clients/kubernetes/model/storage.ts";

@@ -1,10 +1,11 @@
 import { posix } from "node:path";
-import type { SavedClaim } from "../../files/contents.ts";
+import type { SavedClaim } from "../../../../formats/backup/contents.ts";
 import { Nodes } from "../../../../clients/kubernetes/model/core.ts";
 import { type Api, find } from "../../../../clients/kubernetes/model/read.ts";
 import { matchesAffinity } from "../../../../clients/kubernetes/model/storage.ts";
 import { getAt } from "../../../../spec/config-tree.ts";
-import { findFolder, listAllVolumes, type VolumeObject, volumeShape } from "../../../volumes/foreign.ts";
+import { findFolder, listAllVolumes } from "../../../volumes/foreign.ts";
+import { type VolumeObject, volumeShape } from "../../../../formats/secrets/external-volumes.ts";
 
 /** Another volume's folder inside a volume. */
 export interface NestedFolder {

@@ -1,4 +1,4 @@
-import type { HeldVolume } from "../../files/contents.ts";
+import type { HeldVolume } from "../../../../formats/backup/contents.ts";
 import { readBackups } from "../../files/stored-backups.ts";
 import { CastleError } from "../../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../../support/errors/failure.ts";

@@ -1,5 +1,5 @@
 import { NO_CLAIM } from "../../files/claims.ts";
-import type { BackupVolumes, Manifest } from "../../files/contents.ts";
+import type { BackupVolumes, Manifest } from "../../../../formats/backup/contents.ts";
 import { EtcdHistory } from "../../../../clients/etcd/history.ts";
 import { extractDatabase } from "../../../../clients/etcd/integrity.ts";
 import { createSnapshotApi } from "../../../../clients/etcd/objects.ts";

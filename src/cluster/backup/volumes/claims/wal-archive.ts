@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { SavedClaim, WalArchive } from "../../files/contents.ts";
+import type { SavedClaim, WalArchive } from "../../../../formats/backup/contents.ts";
 import { defineKind, type ObjectOf } from "../../../../clients/kubernetes/model/kind.ts";
 import {
   conditions,

@@ -1,7 +1,7 @@
 import type { VolumeLocation } from "../../../../manifests/platform/storage/layout.ts";
 import { createLimiter } from "../../../../support/limiter.ts";
 import type { Bind } from "../../../volumes/mover.ts";
-import type { HeldVolume } from "../../files/contents.ts";
+import type { HeldVolume } from "../../../../formats/backup/contents.ts";
 import type { TemporaryPods } from "../claims/temporary-pods.ts";
 import type { SnapshotRun } from "../take-snapshot.ts";
 import { listLocationServers, type Server } from "./location-servers.ts";

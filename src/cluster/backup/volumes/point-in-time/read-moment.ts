@@ -1,6 +1,6 @@
 import { ignoreFailure, isFailure } from "../../../../support/errors/failure.ts";
 import { MIB } from "../../../../support/units.ts";
-import type { Consistency, HeldVolume } from "../../files/contents.ts";
+import type { Consistency, HeldVolume } from "../../../../formats/backup/contents.ts";
 import { explainMissing } from "../take-snapshot.ts";
 import { captureMoment } from "./capture-moment.ts";
 import { findDatabases } from "./database-files.ts";

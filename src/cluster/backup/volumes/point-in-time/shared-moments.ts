@@ -1,6 +1,6 @@
 import { groupBy } from "es-toolkit";
 import type { Pod } from "../../../../clients/kubernetes/model/pod.ts";
-import type { HeldVolume } from "../../files/contents.ts";
+import type { HeldVolume } from "../../../../formats/backup/contents.ts";
 import { parseHeldClaim } from "../../restore/place-volumes.ts";
 import { describeWriter } from "./writers.ts";
 

@@ -1,5 +1,5 @@
 import { ignoreFailure } from "../../../../support/errors/failure.ts";
-import type { HeldVolume } from "../../files/contents.ts";
+import type { HeldVolume } from "../../../../formats/backup/contents.ts";
 import { HOST } from "../claims/temporary-pods.ts";
 import { removeSnapshot } from "../repository.ts";
 import { runLocking } from "../repository-upkeep.ts";

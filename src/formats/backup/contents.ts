@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { Secret } from "../../../support/secret.ts";
+import type { Secret } from "../../support/secret.ts";
 
 const claim = z.string().meta({ description: "NAMESPACE/CLAIM" });
 

@@ -1,0 +1,84 @@
+import { z } from "zod";
+import { type BackupVolumes, saveShape } from "./contents.ts";
+import { originFileName, volumesFileName } from "./file-name.ts";
+import { originShape } from "./origin.ts";
+
+/* The unencrypted files next to a backup: its origin, its volumes, and its verification. */
+
+const drillShape = z.object({
+  backup: z.string(),
+  at: z.iso.datetime(),
+  passed: z.boolean(),
+  total: z.int(),
+  /** The applications that did not start with their data. */
+  others: z.array(z.string()),
+});
+
+/** The result of `castle backup verify --apps`. */
+export type Drill = Readonly<z.infer<typeof drillShape>>;
+
+export const proofShape = z.object({
+  /** The hex SHA-256 of the verified file. */
+  sha256: z.string(),
+  at: z.iso.datetime(),
+  /** `data`: everything was read, but no cluster was started from it. Absent means `cluster`. */
+  level: z.enum(["cluster", "data"]).optional(),
+  /** The number of objects that were restored unchanged, or read. */
+  objects: z.int(),
+  /** The cluster's last drill, passed or failed. Later records repeat it, so that it outlives its backup. */
+  drill: drillShape.optional(),
+});
+
+/** The record of a successful verification. */
+export type Proof = Readonly<z.infer<typeof proofShape>>;
+
+/**
+ * Precedes the cluster ID in the origin file of a pinned backup. A schedule or a second computer that knows nothing of pins
+ * takes the backup for another cluster's, and so keeps it too.
+ */
+const PINNED = "pinned:";
+
+export const originFileShape = originShape
+  .extend({
+    hasVolumes: z.boolean(),
+    /** The date of the last backup of an earlier release that its writer found. Those releases do not set it. */
+    lastUnchecked: z.iso.datetime().optional(),
+    /** Replaces the time in its name, which was in the future when a later backup began. */
+    taken: z.iso.datetime().optional(),
+    /** With `taken`: its place among the backups before that time is unknown. */
+    isMisdated: z.boolean().optional(),
+    /** As in its list of volumes, which takes another request. */
+    save: saveShape.optional(),
+  })
+  .transform((origin): typeof origin & { readonly isPinned?: boolean } =>
+    origin.cluster.startsWith(PINNED)
+      ? { ...origin, cluster: origin.cluster.slice(PINNED.length), isPinned: true }
+      : origin,
+  );
+
+export type NewOrigin = Omit<z.infer<typeof originFileShape>, "hasVolumes">;
+
+export const formatJson = (value: object) => Buffer.from(`${JSON.stringify(value, undefined, 2)}\n`);
+
+/** The unencrypted files next to a backup, by name. */
+export function formatSidecars(
+  name: string,
+  origin: NewOrigin,
+  volumes: BackupVolumes | undefined,
+): readonly (readonly [string, Buffer])[] {
+  // A reason may quote a pod's output or the names of its files.
+  const missing = volumes?.missing.map((gap) => ({ ...gap, reason: "see backup.json in the backup" }));
+  return [
+    ...(volumes === undefined ? [] : [[volumesFileName(name), formatJson({ ...volumes, missing })] as const]),
+    formatOrigin(name, { ...origin, hasVolumes: volumes !== undefined, save: volumes?.save }),
+  ];
+}
+
+export function formatOrigin(
+  name: string,
+  origin: z.infer<typeof originFileShape>,
+): readonly [name: string, content: Buffer] {
+  const { isPinned, ...fields } = origin;
+  const cluster = isPinned === true ? `${PINNED}${origin.cluster}` : origin.cluster;
+  return [originFileName(name), formatJson({ ...fields, cluster })];
+}
