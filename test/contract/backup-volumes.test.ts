@@ -13,7 +13,8 @@ import { Secret } from "../../src/support/secret.ts";
 import { TemporaryPods } from "../../src/cluster/backup/volumes/claims/temporary-pods.ts";
 import { type Hook, withHooks } from "../../src/cluster/backup/volumes/run-hooks.ts";
 import { markRestored } from "../../src/cluster/backup/volumes/backup-lock.ts";
-import { DISK_PATH, volumePath } from "../../src/manifests/platform/storage/layout.ts";
+import { DISK_PATH } from "../../src/formats/cluster/data-disk.ts";
+import { volumePath } from "../../src/manifests/platform/storage/layout.ts";
 import * as mover from "../../src/cluster/volumes/mover.ts";
 import {
   assertRepositoryOpens,

@@ -6,7 +6,7 @@ import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { checkSqlite } from "../../src/cluster/backup/verify/check-sqlite.ts";
 import { createFolderStorage } from "../../src/clients/storage/folder.ts";
 import { verifyVolumes } from "../../src/cluster/backup/verify/verify-volumes.ts";
-import { DISK_PATH } from "../../src/manifests/platform/storage/layout.ts";
+import { DISK_PATH } from "../../src/formats/cluster/data-disk.ts";
 import type { StepEvent } from "../../src/support/journal/step.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";

@@ -14,7 +14,7 @@ import type { StepEvent } from "../../src/support/journal/step.ts";
 import { verifyVolumes } from "../../src/cluster/backup/verify/verify-volumes.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { sha256 } from "../../src/support/sha256.ts";
-import { DISK_PATH } from "../../src/manifests/platform/storage/layout.ts";
+import { DISK_PATH } from "../../src/formats/cluster/data-disk.ts";
 import { rereadData } from "../../src/cluster/backup/volumes/reread.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { openLocalMover } from "../fixtures/local-mover.ts";

@@ -7,7 +7,7 @@ import { verifyVolumes } from "../../src/cluster/backup/verify/verify-volumes.ts
 import { planOneRestore, restoreAllVolumes } from "../../src/cluster/backup/restore/restore-volumes.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { readDisks } from "../../src/cluster/volumes/inventory.ts";
-import { DISK_PATH } from "../../src/manifests/platform/storage/layout.ts";
+import { DISK_PATH } from "../../src/formats/cluster/data-disk.ts";
 import { placeVolumes } from "../../src/cluster/backup/restore/place-volumes.ts";
 import { openLocalMover } from "../fixtures/local-mover.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";

@@ -5,7 +5,8 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "v
 import { findLabProcess } from "../../bench/processor-time.ts";
 import { documents } from "../../src/cli/documents.ts";
 import { cgroupProcesses, killCgroupProcesses } from "../../src/lab/machine/cgroup.ts";
-import { DISK_PATH, STORAGE_NAMESPACE } from "../../src/manifests/platform/storage/layout.ts";
+import { DISK_PATH } from "../../src/formats/cluster/data-disk.ts";
+import { STORAGE_NAMESPACE } from "../../src/manifests/platform/storage/layout.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { startS3Server } from "../fixtures/s3-server.ts";
 import { ensureWritersImage } from "../fixtures/writers-image.ts";

@@ -2,7 +2,7 @@ import type { Secret } from "../../support/secret.ts";
 import { decryptSaved, listSkippable } from "./lineage.ts";
 import { addFormerIdentities, isSameStore, listBundles, listRoots } from "./version.ts";
 import { hashShort, identifyVersion, listTimes, type Version } from "../../formats/secrets/store-file.ts";
-import type { VersionFile } from "../../formats/secrets/history-name.ts";
+import { type VersionFile, parseVersionName } from "../../formats/secrets/history-name.ts";
 
 /*
  * A history has one file for each version of a store, in the store's own format. Files are never changed or deleted,
@@ -22,11 +22,7 @@ export async function listVersionFiles(history: History): Promise<readonly Versi
   return (await history.list())
     .toSorted()
     .toReversed()
-    .flatMap((name) => {
-      const [, time, origin = "", bundle = "", id = ""] =
-        /^([\d-]+T[\d.]+Z)-(\w{12})-(\w{12})-(\w{12})\.age$/.exec(name) ?? [];
-      return time === undefined ? [] : { name, at: time.replace(/T(..)(..)/, "T$1:$2:"), origin, bundle, id };
-    });
+    .flatMap((name) => parseVersionName(name) ?? []);
 }
 
 export interface Search {

@@ -1,9 +1,9 @@
-import { z } from "zod";
 import { type Report, runStep } from "../../support/journal/step.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getLiterals, listVariables } from "../../spec/values.ts";
 import { Secret } from "../../support/secret.ts";
 import type { SecretName } from "../../formats/secrets/names.ts";
+import { literalsShape } from "../../formats/secrets/literal-placeholders.ts";
 import type { SecretStore } from "./store.ts";
 import { readReplaceableRecord } from "./record.ts";
 
@@ -27,7 +27,7 @@ export async function saveValues(run: ValueRun): Promise<void> {
 
 /** The IDs of the strings whose placeholders stay text. Undefined: the nodes have to be asked. */
 export function readLiterals(store: Pick<SecretStore, "get">): Promise<string[] | undefined> {
-  return readReplaceableRecord(store, "literal-placeholders", z.array(z.string()));
+  return readReplaceableRecord(store, "literal-placeholders", literalsShape);
 }
 
 /** Records which placeholders stay text, so that later commands need no node to find out. */

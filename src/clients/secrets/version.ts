@@ -1,5 +1,4 @@
 import { randomBytes } from "node:crypto";
-import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
 import { tryCall } from "../../support/try-call.ts";
 import { decryptAge, encryptAge } from "./age.ts";
@@ -8,13 +7,12 @@ import { FORMER_PREFIX } from "../../formats/secrets/names.ts";
 import {
   type Entry,
   type Version,
-  LINEAGE,
-  fileShape,
-  lineageShape,
   joinIds,
   identifyEntry,
   identifyVersion,
   listTimes,
+  formatStore,
+  parseStore,
 } from "../../formats/secrets/store-file.ts";
 
 export const EMPTY: Version = { entries: {}, ancestors: [] };
@@ -81,17 +79,8 @@ export function addFormerIdentities(identity: Secret, versions: readonly Version
 
 /** @param recipient one or more, separated by spaces @returns armored text */
 export async function encryptVersion(version: Version, recipient: string): Promise<string> {
-  const entries = Object.entries(version.entries);
-  const lineage = {
-    ancestors: version.ancestors,
-    entries: Object.fromEntries(entries.map(([name, entry]) => [name, entry.lineage])),
-  };
-  const content = {
-    ...Object.fromEntries(entries.map(([name, { value, kept }]) => [name, { value, kept }])),
-    [LINEAGE]: { value: JSON.stringify(lineage), kept: listTimes(version).at(-1) },
-  };
   const { armor } = await import("age-encryption");
-  return armor.encode(await encryptAge(JSON.stringify(content), recipient));
+  return armor.encode(await encryptAge(formatStore(version), recipient));
 }
 
 /** @returns undefined if no key fits, or the text is damaged */
@@ -99,17 +88,5 @@ export async function decryptVersion(armored: string, identity: Secret): Promise
   const { armor } = await import("age-encryption");
   const sealed = tryCall(() => armor.decode(armored));
   const text = sealed && (await decryptAge(sealed, identity).catch(() => undefined))?.toString();
-  if (text === undefined) return undefined;
-  const { data } = fileShape.safeParse(parseJson(text));
-  if (data === undefined) return undefined;
-  const { [LINEAGE]: saved, ...content } = data;
-  const known = lineageShape.safeParse(parseJson(saved?.value ?? "")).data;
-  const entries = Object.entries(content).map(([name, entry]) => {
-    const lineage = joinIds([...(known?.entries[name] ?? []), identifyEntry(entry)]);
-    return [
-      name,
-      { ...entry, lineage, isUntracked: lineage.length !== known?.entries[name]?.length },
-    ] as const;
-  });
-  return { entries: Object.fromEntries(entries), ancestors: known?.ancestors ?? [] };
+  return text === undefined ? undefined : parseStore(text);
 }

@@ -21,6 +21,7 @@ import type { CastleContext } from "../context/context.ts";
 import { findInfrastructure } from "../hypervisor/infrastructure.ts";
 import { readLiterals } from "../../clients/secrets/values.ts";
 import { listLeaves } from "../../spec/config-tree.ts";
+import { predatesValues } from "../../formats/secrets/literal-placeholders.ts";
 import type { FileFallback } from "./referenced-files.ts";
 
 /** Milliseconds for nodes that may be off. */
@@ -62,7 +63,7 @@ export async function findLiterals(
     templates,
     await readNodeStrings(context, store, talosconfig),
   );
-  const isOlder = literal.length > 0 || (backup !== undefined && predatesValues(context, backup, unknown));
+  const isOlder = literal.length > 0 || (backup !== undefined && isOlderBackup(context, backup, unknown));
   return {
     ids: listIds(isOlder ? [...literal, ...unknown] : literal),
     assumed: listIds(unknown),
@@ -93,12 +94,13 @@ function compareWithNodes({ castle }: CastleContext, templates: readonly Templat
   return { literal: running.filter(({ text }) => !unescaped.has(text.reveal())), unknown };
 }
 
-/** Whether the backup is from before placeholders: its files have ${NAME}, but it has no stored value. */
-function predatesValues({ castle }: CastleContext, backup: Backup, templates: readonly Template[]): boolean {
-  if ([...backup.secrets.keys()].some((name) => name.startsWith("value-"))) return false;
+function isOlderBackup({ castle }: CastleContext, backup: Backup, templates: readonly Template[]): boolean {
   const files = [...(castle.files?.keys() ?? [])].map((name) => backup.read(name) ?? new Uint8Array());
-  const text = [backup.spec, ...files.map(decodeText)].join("\n").replaceAll("$${", "");
-  return templates.flatMap(listPlaceholders).some((found) => text.includes(found));
+  return predatesValues(
+    [...backup.secrets.keys()],
+    [backup.spec, ...files.map(decodeText)],
+    templates.flatMap(listPlaceholders),
+  );
 }
 
 /** For a node that does not respond, they come from the configuration that this checkout rendered last. */

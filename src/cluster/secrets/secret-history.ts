@@ -20,6 +20,7 @@ import { parseJson } from "../../support/json.ts";
 import { addStoredAccess } from "../backup/location/access.ts";
 import { locateUsualFolder } from "../backup/location/folder.ts";
 import { type CastleContext, resolvePaths } from "../context/context.ts";
+import { keysFolder } from "../../formats/backup/rotation-record.ts";
 
 /** Milliseconds. A repair must not wait for the backup location, which may be down for the same reason. */
 const [LIST_TIMEOUT_MS, FILE_TIMEOUT_MS] = [4_000, 30_000];
@@ -66,7 +67,7 @@ export async function openBackupHistory(
   const stored = await addStoredAccess(withoutKey, {
     get: (name) => Promise.resolve(getSecret(version, name)),
   });
-  return createHistory(location, `${castle.name}.keys/secrets`, async (timeout, work) => {
+  return createHistory(location, `${keysFolder(castle.name)}/secrets`, async (timeout, work) => {
     const known = place === undefined ? unreachable.get(castle) : undefined;
     if (known !== undefined) throw known;
     const signal = abortAfter(context.signal, timeout);

@@ -12,7 +12,7 @@ import { offlineStore, type OfflineStoreOptions } from "../../clients/secrets/of
 import { extendStore, type SecretStore } from "../../clients/secrets/store.ts";
 import type { SecretName } from "../../formats/secrets/names.ts";
 import { nameFormerValue } from "../../formats/secrets/former-value.ts";
-import { hashShort, identifyVersion, type Version } from "../../formats/secrets/store-file.ts";
+import { hashShort, identifyVersion, type Version, storeFileName } from "../../formats/secrets/store-file.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { Secret } from "../../support/secret.ts";
 import { type CastleContext, type HostContext, resolvePaths } from "../context/context.ts";
@@ -205,7 +205,7 @@ export function listStoreFiles({
   folder,
 }: CastleContext): readonly [string, string, string] {
   const { secretsCopy, secretsWaiting } = homeOf(folder, name);
-  return [join(folder, `${name}.secrets.age`), secretsCopy, secretsWaiting];
+  return [join(folder, storeFileName(name)), secretsCopy, secretsWaiting];
 }
 
 function warnOffline(report: Report, { message, hint }: CastleError, waiting: string): void {

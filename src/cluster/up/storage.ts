@@ -18,11 +18,10 @@ import { claimOrphanedDatabases } from "../backup/volumes/claims/orphaned-databa
 import { readClusterUid } from "../volumes/foreign.ts";
 import { listHolds, releaseHolds } from "../backup/volumes/holds.ts";
 import { type Disk, readDisks } from "../volumes/inventory.ts";
+import { adoptedMarker, NODE_STATE_PATH, FORMER_ADOPTED_MARKER } from "../../formats/cluster/data-disk.ts";
 import {
-  adoptedMarker,
   formatClaim,
   MOVER,
-  NODE_STATE_PATH,
   parseClaim,
   STORAGE_CLASS,
   STORAGE_NAMESPACE,
@@ -95,8 +94,7 @@ async function installStorage(run: StorageRun, api: KubernetesApi): Promise<{ de
     waitForWorkload(run, api, MOVER, () =>
       Promise.all(nodes.map((node) => runInMover(api, { node, script, signal }))),
     );
-  // 4bc0a5a5 names its marker without the UID.
-  const markers = await runOnAll(`ls ${marker} ${NODE_STATE_PATH}/adopted 2>/dev/null || true`);
+  const markers = await runOnAll(`ls ${marker} ${FORMER_ADOPTED_MARKER} 2>/dev/null || true`);
   if (markers.every((found) => found.trim() === "")) {
     await reserveBackedUpVolumes(run, api, disks);
     if (run.snapshot === undefined)
@@ -118,7 +116,7 @@ async function installStorage(run: StorageRun, api: KubernetesApi): Promise<{ de
     for (const warning of warnings) report({ type: "warning", ...warning });
   });
   await runOnAll(
-    `[ -e ${marker} ] || { : >${marker}; sync ${marker} ${NODE_STATE_PATH}; }; rm -f ${NODE_STATE_PATH}/adopted`,
+    `[ -e ${marker} ] || { : >${marker}; sync ${marker} ${NODE_STATE_PATH}; }; rm -f ${FORMER_ADOPTED_MARKER}`,
   );
   if (isRestored) await withApiRetry(run, () => applyObjects(api, deferred, { force: true, signal }));
   await waitForWorkload(

@@ -9,12 +9,12 @@ import { Secret } from "../../support/secret.ts";
 import { sha256 } from "../../support/sha256.ts";
 import {
   type Claim,
-  DISK_PATH,
   formatClaim,
   MOVER,
   MOVER_SELECTOR,
   STORAGE_NAMESPACE,
 } from "../../manifests/platform/storage/layout.ts";
+import { DISK_PATH } from "../../formats/cluster/data-disk.ts";
 
 /** A folder that only one command has, at `target`, which is also in $VOLUME. */
 export interface Bind {

@@ -2,7 +2,8 @@
 import { posix } from "node:path";
 import pMap from "p-map";
 import type { NodeEntry } from "../../clients/talos/files.ts";
-import { type Claim, DISK_PATH, formatClaim, parseClaim } from "../../manifests/platform/storage/layout.ts";
+import { type Claim, formatClaim, parseClaim } from "../../manifests/platform/storage/layout.ts";
+import { DISK_PATH } from "../../formats/cluster/data-disk.ts";
 import { matchesPattern } from "../../support/pattern.ts";
 import { sha256 } from "../../support/sha256.ts";
 import type { OrphanedFolder } from "../infrastructure/effects.ts";

@@ -4,12 +4,10 @@ import type { CastleNode } from "../../spec/castle.ts";
 import { sha256 } from "../../support/sha256.ts";
 import { type Agent, UNPRIVILEGED } from "./agent-bundle.ts";
 import { PROVISIONER_IMAGE, RESTIC_IMAGE } from "../../manifests/platform/storage/images.ts";
+import { adoptedMarker, DISK_PATH, NODE_STATE_PATH } from "../../formats/cluster/data-disk.ts";
 import {
-  adoptedMarker,
   areaPath,
-  DISK_PATH,
   MOVER,
-  NODE_STATE_PATH,
   STORAGE_CLASS,
   STORAGE_NAMESPACE,
 } from "../../manifests/platform/storage/layout.ts";

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
-import { type Fact, findNewFacts, mergeFacts } from "./facts.ts";
+import type { Fact } from "../../formats/home/dashboard-history.ts";
+import { findNewFacts, mergeFacts } from "./facts.ts";
 
 const NOW = new Date("2026-12-21T12:00:00Z");
 const leader = (at: string, value: string): Fact => ({ at, kind: "leader", object: "etcd", value });

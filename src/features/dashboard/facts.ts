@@ -1,21 +1,5 @@
-import { z } from "zod";
 import { DAY_MS } from "../../support/units.ts";
-
-/** An observation about a cluster. It is valid until the next fact with the same subject. */
-export const factShape = z.object({
-  /** ISO 8601 */
-  at: z.string(),
-  kind: z.enum(["leader", "vip", "api", "power", "boot", "release", "finding"]),
-  /** A node, a site, or what a finding is about. */
-  object: z.string(),
-  /** Empty for a resolved finding. */
-  value: z.string(),
-  /** The finding's message. */
-  text: z.string().optional(),
-  /** The check that found it. */
-  check: z.string().optional(),
-});
-export type Fact = Readonly<z.infer<typeof factShape>>;
+import type { Fact } from "../../formats/home/dashboard-history.ts";
 
 /** Enough even for a day with many incidents. */
 const MAX_FACTS = 2_000;

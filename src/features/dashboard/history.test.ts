@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import type { Fact } from "./facts.ts";
+import type { Fact } from "../../formats/home/dashboard-history.ts";
 import { History } from "./history.ts";
 import { describeCharts } from "./samples.ts";
 

@@ -1,17 +1,10 @@
 import { stat } from "node:fs/promises";
 import { dirname } from "node:path";
-import { z } from "zod";
 import { tryReadJson } from "../../support/json.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
-import { type Fact, factShape, findNewFacts, mergeFacts } from "./facts.ts";
+import { type Fact, historyShape } from "../../formats/home/dashboard-history.ts";
+import { findNewFacts, mergeFacts } from "./facts.ts";
 import { isRecent, minuteOf, type Samples } from "./samples.ts";
-
-const fileShape = z.object({
-  facts: z.array(factShape),
-  /** Minutes since 1970. Each line has one value per minute, which avoids repeating its name. */
-  minutes: z.array(z.int()),
-  lines: z.record(z.string(), z.array(z.number().nullable())),
-});
 
 /**
  * The last day's observations of a cluster, stored in a file. The file may be missing, corrupt or deleted at any time.
@@ -41,7 +34,7 @@ export class History {
 
   /** Loads the history recorded earlier or by other dashboards. */
   async load(): Promise<void> {
-    const { data } = fileShape.safeParse(await tryReadJson(this.#file));
+    const { data } = historyShape.safeParse(await tryReadJson(this.#file));
     if (data === undefined) return;
     this.#facts = mergeFacts(data.facts, this.#facts, this.#now());
     for (const [index, minute] of data.minutes.entries()) {

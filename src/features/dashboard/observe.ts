@@ -1,5 +1,6 @@
 import type { Readings } from "./readings.ts";
-import { type Fact, subjectOf } from "./facts.ts";
+import type { Fact } from "../../formats/home/dashboard-history.ts";
+import { subjectOf } from "./facts.ts";
 import { lineOf } from "./samples.ts";
 import type { CheckResult } from "../../cluster/examination/documents.ts";
 

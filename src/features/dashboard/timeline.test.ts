@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import type { Fact } from "./facts.ts";
+import type { Fact } from "../../formats/home/dashboard-history.ts";
 import { minuteOf } from "./samples.ts";
 import { describeEvents } from "./timeline.ts";
 import type { DashboardRun } from "./documents.ts";

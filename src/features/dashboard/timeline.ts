@@ -1,5 +1,6 @@
 import { groupBy } from "es-toolkit";
-import { type Fact, subjectOf } from "./facts.ts";
+import type { Fact } from "../../formats/home/dashboard-history.ts";
+import { subjectOf } from "./facts.ts";
 import { minuteOf, type Samples } from "./samples.ts";
 import { DAY_MS, MINUTE_MS } from "../../support/units.ts";
 import type { DashboardEvent, DashboardRun } from "./documents.ts";

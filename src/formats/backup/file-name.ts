@@ -35,3 +35,11 @@ export function volumesFileName(file: string): string {
 export function originFileName(file: string): string {
   return `${file}.origin.json`;
 }
+
+/**
+ * Whether a folder with this entry has backups or their volumes. Such a folder stays in use even if its name is now
+ * refused or means another place: earlier releases took `~/backups` and `nas:/backups` for folders in the checkout.
+ */
+export function isBackupEntry(name: string): boolean {
+  return /\.(?:age|volumes)$/.test(name);
+}

@@ -4,14 +4,6 @@ import { getAt } from "../../spec/config-tree.ts";
 import type { BackupContents } from "./contents.ts";
 import type { Castle } from "../../spec/castle.ts";
 
-export function readOrigin({ manifest: { castle, cluster }, spec }: BackupContents): Origin {
-  const hypervisor = getAt(parse(spec, { merge: true, uniqueKeys: false }), "hypervisor");
-  if (hypervisor === "none") return { cluster, hypervisor };
-  const [endpoint, lab] = [getAt(hypervisor, "proxmox.endpoint"), getAt(hypervisor, "lab.name")];
-  if (typeof endpoint === "string") return { cluster, hypervisor: nameProxmox(endpoint) };
-  return { cluster, hypervisor: `lab:${typeof lab === "string" ? lab : castle}` };
-}
-
 export const originShape = z.object({
   cluster: z.string().meta({ description: "The Talos cluster ID" }),
   hypervisor: z.string().meta({ description: "lab:NAME, proxmox:HOST, or none" }),
@@ -34,4 +26,13 @@ export function nameProxmox(endpoint: string): string {
 
 export function isLab({ hypervisor }: Pick<Origin, "hypervisor">): boolean {
   return hypervisor.startsWith("lab:");
+}
+
+/** For a backup that has no file with its origin, such as one from before 0.4.0: its castle.yaml names the hypervisor. */
+export function readOrigin({ manifest: { castle, cluster }, spec }: BackupContents): Origin {
+  const hypervisor = getAt(parse(spec, { merge: true, uniqueKeys: false }), "hypervisor");
+  if (hypervisor === "none") return { cluster, hypervisor };
+  const [endpoint, lab] = [getAt(hypervisor, "proxmox.endpoint"), getAt(hypervisor, "lab.name")];
+  if (typeof endpoint === "string") return { cluster, hypervisor: nameProxmox(endpoint) };
+  return { cluster, hypervisor: `lab:${typeof lab === "string" ? lab : castle}` };
 }

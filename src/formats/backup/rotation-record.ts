@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { originShape } from "./origin.ts";
 
-/* A file in NAME.keys, next to the backups: age around JSON, with the secrets that a rotation has replaced since. */
+/* A file in NAME.keys, next to the backups: age around JSON, with the new secrets from one rotation. */
 
 /*
  * A backup is never changed, so it keeps the credentials of its time. Each rotation adds a file with the new ones to
@@ -18,3 +18,8 @@ export const rotationRecordShape = z.object({
 });
 
 export type RotationRecord = z.infer<typeof rotationRecordShape>;
+
+/** It also has the history of the secret store, in its subfolder `secrets`. */
+export function keysFolder(castle: string): string {
+  return `${castle}.keys`;
+}

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import type { Infer } from "../../support/documents.ts";
+import { parseJson } from "../../support/json.ts";
 
 /* .castle/NAME/ledger.json */
 
@@ -55,4 +56,16 @@ export type UnfinishedOperation = Infer<typeof unfinishedShape>;
 /** One edit of castle.yaml that castle made. */
 export type SpecChange = NonNullable<Ledger["edits"]>[number];
 
-export const fileShape = z.object({ version: z.literal(1), ...ledgerShape.shape });
+const fileShape = z.object({ version: z.literal(1), ...ledgerShape.shape });
+
+/** Returns undefined if the text is damaged, or of a later version. */
+export function parseLedger(text: string): Ledger | undefined {
+  const parsed = fileShape.safeParse(parseJson(text));
+  if (!parsed.success) return undefined;
+  const { version: _version, ...ledger } = parsed.data;
+  return ledger;
+}
+
+export function formatLedger(ledger: Ledger): string {
+  return `${JSON.stringify({ version: 1, ...ledger }, undefined, 2)}\n`;
+}

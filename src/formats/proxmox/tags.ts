@@ -1,5 +1,23 @@
 import type { CastleNode } from "../../spec/castle.ts";
 
+/* The tags of VMs. They record which machines belong to a cluster, and what is unfinished on them. */
+
+/** The tag that marks a machine as part of a cluster. castle never changes or deletes a machine without it. */
+export function ownershipTag(castle: string): string {
+  return `castle-${castle}`;
+}
+
+/** Marks a machine that castle did not create. */
+export const ADOPTED_TAG = "castle.adopted";
+
+/** Marks a machine that castle created with the settings of an adopted one. */
+export const INHERITED_TAG = "castle.inherited";
+
+/** Sorted, because Proxmox sorts them and Terraform would see a difference otherwise. */
+export function machineTags(castle: string, node: CastleNode): readonly string[] {
+  return ["castle", ownershipTag(castle), node.role, ...(node.adopted ? [INHERITED_TAG] : [])].sort();
+}
+
 export const MAINTENANCE_TAG = "castle.maintenance";
 /** The machine started with its host before the maintenance. */
 export const ONBOOT_TAG = "castle.onboot";
@@ -24,19 +42,3 @@ export const DEVICE_TAG = /^castle\.((?:net|hostpci|usb)\d+)\./;
 
 /** Makes a lab run the machine in QEMU. It is set only when the machine is created. */
 export const QEMU_TAG = "castle.qemu";
-
-/** The tag that marks a machine as part of a cluster. castle never changes or deletes a machine without it. */
-export function ownershipTag(castle: string): string {
-  return `castle-${castle}`;
-}
-
-/** Marks a machine that castle did not create. */
-export const ADOPTED_TAG = "castle.adopted";
-
-/** Marks a machine that castle created with the settings of an adopted one. */
-export const INHERITED_TAG = "castle.inherited";
-
-/** Sorted, because Proxmox sorts them and Terraform would see a difference otherwise. */
-export function machineTags(castle: string, node: CastleNode): readonly string[] {
-  return ["castle", ownershipTag(castle), node.role, ...(node.adopted ? [INHERITED_TAG] : [])].sort();
-}

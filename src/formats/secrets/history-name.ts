@@ -16,3 +16,11 @@ export function nameVersion(version: Version, origin: string): string {
   const bundle = hashShort(version.entries["talos-secrets"]?.value ?? "");
   return `${time}-${hashShort(origin)}-${bundle}-${identifyVersion(version)}.age`;
 }
+
+/** Returns undefined for any other file. */
+export function parseVersionName(name: string): VersionFile | undefined {
+  const [, time, origin = "", bundle = "", id = ""] =
+    /^([\d-]+T[\d.]+Z)-(\w{12})-(\w{12})-(\w{12})\.age$/.exec(name) ?? [];
+  if (time === undefined) return undefined;
+  return { name, at: time.replace(/T(..)(..)/, "T$1:$2:"), origin, bundle, id };
+}

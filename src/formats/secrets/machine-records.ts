@@ -50,3 +50,13 @@ export const MachineRecord = z.object({
   unread: z.array(Unread).readonly().optional(),
 });
 export type MachineRecord = z.infer<typeof MachineRecord>;
+
+export function isOfCard({ kind, fields }: Membership): boolean {
+  return kind === "firewall" && "firewall" in fields;
+}
+
+/** Whether the firewall is on, but for no card. 0.5.0 recorded the rules, but not the cards to which they applied. */
+export function lacksFirewallCards(memberships: readonly Membership[]): boolean {
+  const isOn = memberships.some(({ kind, fields }) => kind === "firewall" && fields["enable"] === "1");
+  return isOn && !memberships.some(isOfCard);
+}

@@ -1,30 +1,6 @@
 import { Secret } from "../../support/secret.ts";
 import { sha256 } from "../../support/sha256.ts";
 
-/** Stores cannot delete, so this replaces a record that no longer applies, such as that of a finished operation. */
-export const FINISHED = "{}";
-
-/** An unreadable one stops commands, so `castle secrets rollback` can also clear it. */
-const REQUIRED_RECORDS: ReadonlySet<string> = new Set<SecretName>([
-  "backup-settings",
-  "backup-ssh",
-  "begun-restore",
-  "ca-rotation",
-  "external-volumes",
-  "gitops-credentials",
-  "gitops-read-token",
-  "handed-over-tags",
-  "machine-records",
-  "saved-claims",
-]);
-
-export function isRecordName(name: string): boolean {
-  return REQUIRED_RECORDS.has(name) || name.startsWith(PROGRESS_PREFIX);
-}
-
-/** The public age keys that backups and the history are encrypted for, one on each line. */
-export const RECIPIENTS = "backup-recipients";
-
 /**
  * The secrets that castle stores outside the machines, so that losing `.castle/` loses nothing. Certificates are named
  * by host, and pull credentials by site.
@@ -87,3 +63,27 @@ export function formerName(bundle: Secret): SecretName {
   const hash = sha256(bundle.reveal());
   return `${FORMER_PREFIX}${hash.slice(0, 12)}`;
 }
+
+/** Stores cannot delete, so this replaces a record that no longer applies, such as that of a finished operation. */
+export const FINISHED = "{}";
+
+/** An unreadable one stops commands, so `castle secrets rollback` can also clear it. */
+const REQUIRED_RECORDS: ReadonlySet<string> = new Set<SecretName>([
+  "backup-settings",
+  "backup-ssh",
+  "begun-restore",
+  "ca-rotation",
+  "external-volumes",
+  "gitops-credentials",
+  "gitops-read-token",
+  "handed-over-tags",
+  "machine-records",
+  "saved-claims",
+]);
+
+export function isRecordName(name: string): boolean {
+  return REQUIRED_RECORDS.has(name) || name.startsWith(PROGRESS_PREFIX);
+}
+
+/** The public age keys that backups and the history are encrypted for, one on each line. */
+export const RECIPIENTS = "backup-recipients";

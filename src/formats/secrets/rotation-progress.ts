@@ -13,7 +13,7 @@ export const s3ProgressShape = z.object({ old: accessShape, next: accessShape.op
 export const volumesKeyProgressShape = z.object({ next: z.string() });
 
 const entriesShape = z.record(z.string(), z.string());
-/** GitEntries of the store. `old` stays after the rotation, so that castle can tell whether it has been revoked. */
+/** Entries of the store. `old` stays after the rotation, so that castle can tell whether it has been revoked. */
 const serverShape = z.object({ old: entriesShape, next: entriesShape.optional() });
 const labShape = z.object({ labToken: z.string() });
 // A cluster that has changed its Git server may have a record of the other kind, which no longer applies.

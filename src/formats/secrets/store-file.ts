@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { sha256 } from "../../support/sha256.ts";
+import { parseJson } from "../../support/json.ts";
 
 /* NAME.secrets.age, the files of its history, and the local copies of a remote store: armored age around this JSON. */
 
@@ -23,10 +24,10 @@ export interface Version {
 }
 
 /** An entry like the others in the file, because every release reads and keeps unknown entries, but no other field. */
-export const LINEAGE = "lineage";
+const LINEAGE = "lineage";
 
-export const fileShape = z.record(z.string(), z.strictObject({ value: z.string(), kept: z.iso.datetime() }));
-export const lineageShape = z.object({
+const fileShape = z.record(z.string(), z.strictObject({ value: z.string(), kept: z.iso.datetime() }));
+const lineageShape = z.object({
   ancestors: z.array(z.string()),
   entries: z.record(z.string(), z.array(z.string())),
 });
@@ -57,4 +58,41 @@ export function identifyVersion({ entries, ancestors, id }: Version): string {
 /** When its entries were written, oldest first. */
 export function listTimes({ entries }: Version): readonly string[] {
   return sortUnique(Object.values(entries).map(({ kept }) => kept));
+}
+
+export function formatStore(version: Version): string {
+  const entries = Object.entries(version.entries);
+  const lineage = {
+    ancestors: version.ancestors,
+    entries: Object.fromEntries(entries.map(([name, entry]) => [name, entry.lineage])),
+  };
+  const content = {
+    ...Object.fromEntries(entries.map(([name, { value, kept }]) => [name, { value, kept }])),
+    [LINEAGE]: { value: JSON.stringify(lineage), kept: listTimes(version).at(-1) },
+  };
+  return JSON.stringify(content);
+}
+
+/**
+ * A file from before 0.5.0 has no lineage, so each of its values starts one.
+ * @returns undefined if the text is not a store
+ */
+export function parseStore(text: string): Version | undefined {
+  const { data } = fileShape.safeParse(parseJson(text));
+  if (data === undefined) return undefined;
+  const { [LINEAGE]: saved, ...content } = data;
+  const known = lineageShape.safeParse(parseJson(saved?.value ?? "")).data;
+  const entries = Object.entries(content).map(([name, entry]) => {
+    const lineage = joinIds([...(known?.entries[name] ?? []), identifyEntry(entry)]);
+    return [
+      name,
+      { ...entry, lineage, isUntracked: lineage.length !== known?.entries[name]?.length },
+    ] as const;
+  });
+  return { entries: Object.fromEntries(entries), ancestors: known?.ancestors ?? [] };
+}
+
+/** The file next to castle.yaml. */
+export function storeFileName(castle: string): string {
+  return `${castle}.secrets.age`;
 }

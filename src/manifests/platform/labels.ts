@@ -1,9 +1,6 @@
 /** Names the folder of the repository, and its Kustomization, that an object comes from. */
 export const COMPONENT_LABEL = "app.kubernetes.io/component";
 
-/** The component of castle's former ACME controller, which cert-manager replaced. */
-export const FORMER_COMPONENT = "certificates";
-
 /** Labels on every platform object that identify its creator and its cluster. */
 export function labels(component: string, name: string): Readonly<Record<string, string>> {
   return {

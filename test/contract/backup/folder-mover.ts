@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { CastleError } from "../../../src/support/errors/castle-error.ts";
 import { Secret } from "../../../src/support/secret.ts";
-import { DISK_PATH } from "../../../src/manifests/platform/storage/layout.ts";
+import { DISK_PATH } from "../../../src/formats/cluster/data-disk.ts";
 import { HOST } from "../../../src/cluster/backup/volumes/claims/temporary-pods.ts";
 import type { MoverCommand } from "../../../src/cluster/volumes/mover.ts";
 import { execLocally } from "./local-exec.ts";

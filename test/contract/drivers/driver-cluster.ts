@@ -26,7 +26,8 @@ import { Claims, nameSaved } from "../../../src/cluster/backup/volumes/claims/de
 import { podFolder } from "../../../src/cluster/backup/volumes/claims/mounts.ts";
 import { HOST } from "../../../src/cluster/backup/volumes/claims/temporary-pods.ts";
 import { placeRecoveries } from "../../../src/cluster/backup/volumes/holds.ts";
-import { DISK_PATH, STORAGE_CLASS, volumePath } from "../../../src/manifests/platform/storage/layout.ts";
+import { DISK_PATH } from "../../../src/formats/cluster/data-disk.ts";
+import { STORAGE_CLASS, volumePath } from "../../../src/manifests/platform/storage/layout.ts";
 import * as mover from "../../../src/cluster/volumes/mover.ts";
 import { writeBackup } from "../../../src/cluster/backup/volumes/write-backup.ts";
 import type { ApiServer } from "../../fixtures/api-server.ts";

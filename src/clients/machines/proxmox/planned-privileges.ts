@@ -1,5 +1,6 @@
 import type { CastleNode } from "../../../spec/castle.ts";
 import type { PlannedActions } from "../provider.ts";
+import { notePoolName } from "../../../formats/proxmox/pool-names.ts";
 import { assertNoFaults, describeMissingPrivileges } from "./preflight.ts";
 import { missingPrivileges, type Requirement } from "./privileges.ts";
 import type { ProxmoxQuery } from "./proxmox-client.ts";
@@ -12,7 +13,7 @@ export async function assertActionsAllowed(
 ): Promise<void> {
   const [permissions, machines] = await Promise.all([client.permissions(signal), client.machines(signal)]);
   const { pool } = connection;
-  const note = `/pool/${pool ?? `castle-${castle.name}-secrets`}`;
+  const note = `/pool/${pool ?? notePoolName(castle.name)}`;
   const required: Requirement[] = writesNote
     ? [{ path: note, privileges: ["Pool.Allocate", "Pool.Audit"] }]
     : [];

@@ -1,4 +1,5 @@
 import type { LockBackend } from "../../../support/lock-backend.ts";
+import { lockPoolPrefix } from "../../../formats/proxmox/pool-names.ts";
 import type { ProxmoxQuery } from "./proxmox-client.ts";
 import { assertQuorum } from "./quorum.ts";
 
@@ -22,7 +23,7 @@ export function createPoolLock(
   castle: string,
   { connection, client, signal }: Omit<ProxmoxQuery, "castle">,
 ): LockBackend {
-  const name = `castle-${castle}-lock-`;
+  const name = lockPoolPrefix(castle);
   const prefix = connection.pool === undefined ? name : `${connection.pool}/${name}`;
   // In any pool, because another operator's castle.yaml may name another.
   const parseNumber = (id: string) => {

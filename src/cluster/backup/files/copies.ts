@@ -8,6 +8,7 @@ import type { Origin } from "../../../formats/backup/origin.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { isReplaced, readBackups, readFileless, type StoredBackup } from "./stored-backups.ts";
 import type { HintedMessage } from "../../../support/errors/castle-error.ts";
+import { repositoryFolder } from "../../../formats/backup/repository.ts";
 
 export type { StoredCopy };
 
@@ -20,7 +21,7 @@ export async function listCopies(
   const [records, fileless, files] = await Promise.all([
     readRecords(storage, castle),
     readFileless(storage, castle),
-    storage.list(`${castle}.volumes/snapshots`),
+    storage.list(`${repositoryFolder(castle)}/snapshots`),
   ]);
   const stored = new Set(files.map(({ name }) => name));
   const kept = records.filter(

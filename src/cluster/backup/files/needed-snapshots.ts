@@ -5,6 +5,7 @@ import { originFileName, parseBackupName, volumesFileName } from "../../../forma
 import { keptFolder } from "../../../formats/backup/kept-copy.ts";
 import { type BackupPlace, openStoredBackup } from "./rotated-secrets.ts";
 import { readListed } from "../../../clients/storage/listed-files.ts";
+import { repositoryFolder } from "../../../formats/backup/repository.ts";
 import { PARALLEL_READS } from "./stored-backups.ts";
 
 const ID = /[\da-f]{64}/g;
@@ -60,7 +61,7 @@ export async function listOfRenamed(
       if (contents === undefined && saved !== undefined) return findIds(saved);
       const ids =
         contents === undefined
-          ? (await storage.list(`${castle}.volumes/snapshots`)).map((snapshot) => snapshot.name)
+          ? (await storage.list(`${repositoryFolder(castle)}/snapshots`)).map((snapshot) => snapshot.name)
           : (contents.manifest.volumes?.held ?? []).map(({ snapshot }) => snapshot);
       if (saves && saved?.toString() !== ids.join("\n"))
         await storage.write(file, Buffer.from(ids.join("\n"))).catch(ignoreFailure);

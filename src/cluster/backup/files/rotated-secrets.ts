@@ -11,7 +11,11 @@ import { isSelectable } from "./origin.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { openCatalog, readCorrectedDate, storeVerified } from "./stored-backups.ts";
 import { readOrigin } from "../../../formats/backup/origin.ts";
-import { rotationRecordShape, type RotationRecord } from "../../../formats/backup/rotation-record.ts";
+import {
+  rotationRecordShape,
+  type RotationRecord,
+  keysFolder,
+} from "../../../formats/backup/rotation-record.ts";
 
 export interface BackupPlace {
   readonly storage: BackupStorage;
@@ -31,12 +35,12 @@ export async function writeRotationRecord(
   // The names give the order, even if a wrong clock has dated the last one next year.
   const name = dated > last ? dated : last.replace(/\.age$/, "_.age");
   const sealed = await encryptAge(JSON.stringify({ ...record, alsoFor }), recipient);
-  await storeVerified(storage, `${castle}.keys/${name}`, sealed);
+  await storeVerified(storage, `${keysFolder(castle)}/${name}`, sealed);
 }
 
 /** Their names, newest first. */
 async function listRecords({ storage, castle }: BackupPlace): Promise<readonly string[]> {
-  const names = (await storage.list(`${castle}.keys`)).map(({ name }) => name);
+  const names = (await storage.list(keysFolder(castle))).map(({ name }) => name);
   return names
     .filter((name) => name.endsWith(".age"))
     .toSorted()
@@ -48,7 +52,7 @@ async function readRecords({ storage, castle }: BackupPlace, own: Secret) {
   const records: RotationRecord[] = [];
   let identity = own;
   for (const name of await listRecords({ storage, castle })) {
-    const encrypted = await storage.read(`${castle}.keys/${name}`);
+    const encrypted = await storage.read(`${keysFolder(castle)}/${name}`);
     // Clusters with the same name can share a location.
     const plain = encrypted && (await decryptAge(encrypted, identity).catch(() => undefined));
     const record = rotationRecordShape.safeParse(parseJson(plain?.toString() ?? "")).data;

@@ -6,6 +6,7 @@ import { withoutCredentials } from "../../../spec/problem.ts";
 import { SFTP_ADDRESS } from "../../../spec/schema-backup.ts";
 import { quoteForShell } from "../../../support/quote.ts";
 import { type CastleContext, type HostContext, resolvePaths } from "../../context/context.ts";
+import { isBackupEntry } from "../../../formats/backup/file-name.ts";
 
 const HOME = /^~(?=\/|$)/;
 const MOUNT =
@@ -90,7 +91,7 @@ export function assertAccepted({ problem, isRefused }: BackupFolder): void {
 
 function hasBackups(folder: string): boolean {
   try {
-    return readdirSync(folder).some((name) => /\.(?:age|volumes)$/.test(name));
+    return readdirSync(folder).some(isBackupEntry);
   } catch {
     // A folder that cannot be read may have some.
     return existsSync(folder);

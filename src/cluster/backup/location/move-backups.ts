@@ -7,6 +7,7 @@ import { withProcessLock } from "../../../support/process-lock.ts";
 import { castleHome } from "../../infrastructure/home.ts";
 import { findCheckoutFolder, locateDataFolder } from "./folder.ts";
 import type { CastleContext } from "../../context/context.ts";
+import { repositoryFolder } from "../../../formats/backup/repository.ts";
 
 export interface BackupMove {
   /** Undefined if the checkout has no backups. */
@@ -71,7 +72,7 @@ async function assertMovable({ castle, now }: CastleContext, from: string, to: s
       hint: `move ${from} out of the checkout yourself. Then set backup.to to its new path, or leave that unset and read it with --from`,
     });
   }
-  const locks = join(from, `${castle.name}.volumes`, "locks");
+  const locks = join(from, repositoryFolder(castle.name), "locks");
   for (const name of await listFiles(locks))
     if (now().getTime() - (await lstat(join(locks, name))).mtimeMs < LOCK_AGE_MS)
       throw busyError("A backup is running, or was interrupted in the last 10 minutes");

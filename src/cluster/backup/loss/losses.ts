@@ -10,7 +10,7 @@ import { getAt } from "../../../spec/config-tree.ts";
 import { hasUnknownLabels, isBelow, isLostWith } from "../../volumes/locations.ts";
 import type { LocatedVolume } from "../../../formats/home/volume-record.ts";
 import type { HostFolder } from "../../volumes/host-folders.ts";
-import { DISK_PATH } from "../../../manifests/platform/storage/layout.ts";
+import { DISK_PATH } from "../../../formats/cluster/data-disk.ts";
 import { type DiskLayout, listSurvivingMounts, losesKeys, readLayouts } from "./disk-layout.ts";
 import type { KeptFolders } from "../save/examine-folders.ts";
 import { type Inventory, type InventoryResult, queryInventory } from "./inventory.ts";

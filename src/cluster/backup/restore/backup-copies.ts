@@ -37,6 +37,7 @@ import { locateDataFolder } from "../location/folder.ts";
 import { openRestoreSource } from "./open-repository.ts";
 import { findKeySource, openClaimSource } from "./claim-source.ts";
 import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
+import { repositoryFolder } from "../../../formats/backup/repository.ts";
 
 /**
  * Opens each backup once.
@@ -248,7 +249,7 @@ export function openObjects({ snapshot }: BackupContents): Api {
 
 /** The location of a backup that is given by its path or address, also if its file was deleted. */
 async function findStorage(context: CastleContext, backup: string): Promise<BackupStorage | undefined> {
-  const repository = `${posix.dirname(backup)}/${context.castle.name}.volumes`;
+  const repository = `${posix.dirname(backup)}/${repositoryFolder(context.castle.name)}`;
   const found =
     (await findBackupFile(context, backup)) ??
     (backup.includes("/") ? await findBackupFile(context, repository) : undefined);

@@ -8,7 +8,8 @@ import { listMounts } from "../volumes/claims/mounts.ts";
 import { HOST } from "../volumes/claims/temporary-pods.ts";
 import type { Copy } from "../volumes/claims/volume-content.ts";
 import type { RecoveryHold } from "../volumes/holds.ts";
-import { DISK_PATH, formatClaim } from "../../../manifests/platform/storage/layout.ts";
+import { DISK_PATH } from "../../../formats/cluster/data-disk.ts";
+import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import { runInMover } from "../../volumes/mover.ts";
 import type { RecoverySession } from "./recovery-session.ts";
 

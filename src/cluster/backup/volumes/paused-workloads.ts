@@ -6,7 +6,8 @@ import { Leases } from "../../../clients/kubernetes/model/core.ts";
 import { objectPath, type ResourceKind } from "../../../clients/kubernetes/model/kind.ts";
 import { type Api, find, list, remove } from "../../../clients/kubernetes/model/read.ts";
 import { computeDigest } from "../../../support/sha256.ts";
-import { NODE_STATE_PATH, STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
+import { NODE_STATE_PATH } from "../../../formats/cluster/data-disk.ts";
+import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
 import { SETTINGS_FOLDER } from "../schedule/settings.ts";
 
 /*

@@ -19,7 +19,7 @@ import {
 import { type ResticCommand, runRestic } from "./restic.ts";
 import { removePartialUploads } from "./restic-folder.ts";
 import { LONGEST_BACKUP_MS, readWriters, recordHost, retryLocked, type Writer } from "./restic-locks.ts";
-import { BACKUP_TAG, FORMER_TAG } from "../../../formats/backup/repository.ts";
+import { repositoryFolder, parseBackupTag } from "../../../formats/backup/repository.ts";
 
 /** A repository that no other backup of this cluster is using. */
 export interface RepositorySession extends Writer {
@@ -72,8 +72,9 @@ export async function removeLeftovers(repository: VolumeRepository): Promise<voi
   await pMap(
     ["index", "snapshots", ...folders],
     async (folder) => {
-      for (const { name } of await storage.list(`${castle}.volumes/${folder}`))
-        if (name.includes("-restic-temp-")) await storage.remove(`${castle}.volumes/${folder}/${name}`);
+      for (const { name } of await storage.list(`${repositoryFolder(castle)}/${folder}`))
+        if (name.includes("-restic-temp-"))
+          await storage.remove(`${repositoryFolder(castle)}/${folder}/${name}`);
     },
     { concurrency: 16 },
   );
@@ -91,7 +92,8 @@ export async function prepareRepository(
   const contents = await Promise.all([listIds(repository, "snapshots"), listIds(repository, "index")]);
   if (contents.flat().length > 0) throw damagedRepositoryError(repository, "its config file is missing");
   // An interrupted `init` leaves an unused key, which makes the next `init` fail.
-  for (const id of await listIds(repository, "keys")) await storage.remove(`${castle}.volumes/keys/${id}`);
+  for (const id of await listIds(repository, "keys"))
+    await storage.remove(`${repositoryFolder(castle)}/keys/${id}`);
   await runRestic(api, { repository, node, via, args: ["init"], signal });
 }
 
@@ -122,13 +124,12 @@ export async function findUnusedSnapshots(search: SnapshotSearch): Promise<reado
   const backups = await readBackups(repository.storage, repository.castle, 0);
   const isShared = isOtherRunning || backups.some(({ origin }) => !isSameOrigin(origin, writer));
   const isGone = (id: string, tag: string) => {
-    const prefix = [BACKUP_TAG, FORMER_TAG].find((one) => tag.startsWith(one));
-    const file = tag.slice(prefix?.length ?? tag.length);
+    const { backup: file = "", isFormer = false } = parseBackupTag(tag) ?? {};
     const { castle, taken = now } = parseBackupName(file) ?? {};
     // The tag counts too, because the list next to a backup may be missing.
     if (castle !== repository.castle || backups.some(({ name }) => name === file)) return false;
     if (expired.includes(id) || now.getTime() - taken.getTime() >= LONGEST_BACKUP_MS) return true;
-    const isOwnOver = backups.some((one) => one.taken > taken) || (!isRunning && prefix === BACKUP_TAG);
+    const isOwnOver = backups.some((one) => one.taken > taken) || (!isRunning && !isFormer);
     return !isShared && (holdsBackupLock || isOwnOver);
   };
   return snapshotsShape

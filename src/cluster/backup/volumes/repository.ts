@@ -9,6 +9,7 @@ import { addFormerKeys, includesKey, readFormerKeys } from "../../../clients/sec
 import type { SecretStore } from "../../../clients/secrets/store.ts";
 import { Secret } from "../../../support/secret.ts";
 import { sha256 } from "../../../support/sha256.ts";
+import { repositoryFolder } from "../../../formats/backup/repository.ts";
 import { openKeyFile, type MasterKey } from "./restic-crypto.ts";
 
 /** The restic repository with a cluster's volumes: NAME.volumes next to its backups. */
@@ -87,7 +88,7 @@ export interface KeyFile {
 export async function readKeyFiles(place: BackupPlace): Promise<readonly KeyFile[]> {
   return Promise.all(
     (await listIds(place, "keys")).map(async (id) => {
-      const file = await place.storage.read(`${place.castle}.volumes/keys/${id}`);
+      const file = await place.storage.read(`${repositoryFolder(place.castle)}/keys/${id}`);
       return { id, open: (key: Secret) => openKeyFile(key, file) };
     }),
   );
@@ -107,7 +108,7 @@ async function recoverKey(place: BackupPlace, identity: Secret): Promise<Secret>
 
 /** Its path or address. */
 export function describeRepository({ storage, castle }: BackupPlace): string {
-  return `${storage.description}/${castle}.volumes`;
+  return `${storage.description}/${repositoryFolder(castle)}`;
 }
 
 /** The variables with which restic opens the repository. @param endpoint replaces this machine's S3 endpoint */
@@ -120,14 +121,14 @@ export function resticEnvironment(
     return { RESTIC_REPOSITORY: describeRepository(repository), RESTIC_PASSWORD: key };
   if ("sftp" in storage.location) {
     // restic does not use the host's name, because castle makes the connection.
-    const path = `${storage.location.sftp.address.path}/${castle}.volumes`;
+    const path = `${storage.location.sftp.address.path}/${repositoryFolder(castle)}`;
     return { RESTIC_REPOSITORY: `sftp:server:${path}`, RESTIC_PASSWORD: key };
   }
   const { s3 } = storage.location;
   assertNoEndpointPath(s3);
   const { accessKey, secretKey, sessionToken, region } = s3.credentials;
   return {
-    RESTIC_REPOSITORY: `s3:${endpoint ?? s3.endpoint}/${s3.bucket}/${s3.prefix}${castle}.volumes`,
+    RESTIC_REPOSITORY: `s3:${endpoint ?? s3.endpoint}/${s3.bucket}/${s3.prefix}${repositoryFolder(castle)}`,
     RESTIC_PASSWORD: key,
     AWS_ACCESS_KEY_ID: accessKey,
     AWS_SECRET_ACCESS_KEY: secretKey,
@@ -138,7 +139,7 @@ export function resticEnvironment(
 }
 
 export async function isInitialized({ storage, castle }: BackupPlace): Promise<boolean> {
-  return (await storage.read(`${castle}.volumes/config`)) !== undefined;
+  return (await storage.read(`${repositoryFolder(castle)}/config`)) !== undefined;
 }
 
 /** restic names these files by their IDs. */
@@ -146,13 +147,13 @@ export async function listIds(
   { storage, castle }: BackupPlace,
   kind: "snapshots" | "keys" | "index" | "locks",
 ): Promise<readonly string[]> {
-  const files = await storage.list(`${castle}.volumes/${kind}`);
+  const files = await storage.list(`${repositoryFolder(castle)}/${kind}`);
   return files.map(({ name }) => name).filter((name) => /^[0-9a-f]{64}$/.test(name));
 }
 
 /** As `restic forget`, but without a lock. The next prune deletes the data that only this snapshot had. */
 export function removeSnapshot({ storage, castle }: BackupPlace, id: string): Promise<void> {
-  return storage.remove(`${castle}.volumes/snapshots/${id}`);
+  return storage.remove(`${repositoryFolder(castle)}/snapshots/${id}`);
 }
 
 /**
@@ -176,7 +177,7 @@ export async function assertSnapshotsExist(
 ): Promise<void> {
   const { storage, castle } = repository;
   for (const id of snapshots) {
-    if (sha256((await storage.read(`${castle}.volumes/snapshots/${id}`)) ?? "") !== id) {
+    if (sha256((await storage.read(`${repositoryFolder(castle)}/snapshots/${id}`)) ?? "") !== id) {
       throw damagedRepositoryError(repository, `snapshot ${id.slice(0, 8)} is missing or was changed`);
     }
   }

@@ -2,6 +2,7 @@ import type { Origin } from "../../../formats/backup/origin.ts";
 import type { BackupPlace } from "../files/rotated-secrets.ts";
 import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
 import { sha256 } from "../../../support/sha256.ts";
+import { repositoryFolder } from "../../../formats/backup/repository.ts";
 import { listIds } from "./repository.ts";
 
 /*
@@ -22,7 +23,7 @@ const EXPIRY_MINUTES = 30;
 export const LONGEST_BACKUP_MS = 7 * 24 * 60 * 60 * 1000;
 
 const nameWriter = ({ cluster, hypervisor }: Origin) => sha256(`${cluster} ${hypervisor}`).slice(0, 16);
-const folder = ({ castle }: BackupPlace) => `${castle}.volumes/writers`;
+const folder = ({ castle }: BackupPlace) => `${repositoryFolder(castle)}/writers`;
 const nameFile = ({ repository, writer }: Writer, host: string) =>
   `${folder(repository)}/${nameWriter(writer)}.${host}`;
 
@@ -93,7 +94,7 @@ export async function retryLocked<T>(
       if (isExpired || (isOwn && (await hasEnded(String(host))))) {
         for (const id of await listIds(repository, "locks"))
           if (id.startsWith(String(lock)))
-            await repository.storage.remove(`${repository.castle}.volumes/locks/${id}`);
+            await repository.storage.remove(`${repositoryFolder(repository.castle)}/locks/${id}`);
       } else await unlock(others);
     }
   }

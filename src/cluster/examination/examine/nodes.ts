@@ -1,3 +1,4 @@
+import { z } from "zod";
 import type { CastleNode } from "../../../spec/castle.ts";
 import type { CallSettings, TalosClient } from "../../../clients/talos/client.ts";
 import { measureSkew } from "../../../clients/talos/clock.ts";
@@ -18,10 +19,9 @@ import { getResource, listResources } from "../../../clients/talos/resources.ts"
 import { listServices } from "../../../clients/talos/services.ts";
 import { listeningSockets } from "../../../clients/talos/sockets.ts";
 import { machineState } from "../../../clients/talos/stage.ts";
-import { DISK_PATH } from "../../../manifests/platform/storage/layout.ts";
+import { DISK_PATH } from "../../../formats/cluster/data-disk.ts";
 import type { EtcdExamination, NodeExamination, NodeState } from "../examination.ts";
 import { isFailure, ignoreFailure } from "../../../support/errors/failure.ts";
-import { z } from "zod";
 import { serviceLog } from "../../../clients/talos/logs.ts";
 import { parseJson } from "../../../support/json.ts";
 

@@ -2,7 +2,6 @@ import { readFile } from "node:fs/promises";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
-import { parseJson } from "../../../support/json.ts";
 import { quoteForShell } from "../../../support/quote.ts";
 import type { CastleHome } from "../../../formats/home/paths.ts";
 import { API_PORT, apiAddress, apiEndpoint } from "../../../spec/control-planes.ts";
@@ -12,7 +11,8 @@ import {
   type QuarantinedLease,
   type UnfinishedOperation,
   type SpecChange,
-  fileShape,
+  formatLedger,
+  parseLedger,
 } from "../../../formats/home/ledger.ts";
 
 export const EMPTY_LEDGER: Ledger = { leases: [], quarantine: [], missing: [] };
@@ -190,14 +190,14 @@ export async function readLedger({ ledger }: Pick<CastleHome, "ledger">): Promis
     throw unreadableError(code, "run castle as the user who created the cluster");
   });
   if (text === undefined) return EMPTY_LEDGER;
-  const parsed = fileShape.safeParse(parseJson(text));
-  if (!parsed.success) throw unreadableError("not a ledger", "update castle if a newer one has written it");
-  const { version: _version, ...found } = parsed.data;
-  return found;
+  const parsed = parseLedger(text);
+  if (parsed === undefined)
+    throw unreadableError("not a ledger", "update castle if a newer one has written it");
+  return parsed;
 }
 
 export async function writeLedger({ ledger }: Pick<CastleHome, "ledger">, content: Ledger): Promise<void> {
-  await writeFileAtomic(ledger, `${JSON.stringify({ version: 1, ...content }, undefined, 2)}\n`);
+  await writeFileAtomic(ledger, formatLedger(content));
 }
 
 /** Reads, changes and writes the ledger; the cluster's lock keeps other processes out meanwhile. */

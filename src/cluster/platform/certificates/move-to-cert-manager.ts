@@ -7,7 +7,7 @@ import { CustomResourceDefinitions } from "../../../clients/kubernetes/model/cor
 import { find } from "../../../clients/kubernetes/model/read.ts";
 import { generatedFolder, overridesFolder } from "../../../manifests/platform/flux-sync.ts";
 import { CERT_MANAGER, siteIssuer } from "../../../manifests/platform/issuers.ts";
-import { FORMER_COMPONENT } from "../../../manifests/platform/labels.ts";
+import { FORMER_COMPONENT } from "../../../formats/cluster/former-component.ts";
 import { renderScaffold } from "../../../manifests/platform/overrides.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import type { PlatformEndpoints } from "../../infrastructure/infrastructure.ts";

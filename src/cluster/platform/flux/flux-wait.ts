@@ -14,7 +14,7 @@ import { isPullingNameServer } from "../../../clients/kubernetes/image-pulls.ts"
 import { runStep } from "../../../support/journal/step.ts";
 import { FLUX_NAMESPACE } from "../../../manifests/platform/flux-controller.ts";
 import { isRoot, SYNC_NAME } from "../../../manifests/platform/flux-sync.ts";
-import { FORMER_COMPONENT } from "../../../manifests/platform/labels.ts";
+import { FORMER_COMPONENT } from "../../../formats/cluster/former-component.ts";
 import { stretchInterval, tryPoll } from "../../../support/poll.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";

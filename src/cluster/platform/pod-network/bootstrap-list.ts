@@ -16,21 +16,7 @@ import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
 import { applyBootstrap, type Cluster, ensureNamespace, type InstallRun } from "./install.ts";
 import { describeBootstrap, findManager, hash, readObjects, RELEASE_NAME } from "./plan.ts";
-
-/** It is in the cluster, so a new cluster has none, and a restored one has the backup's. */
-const RECORD = { namespace: "kube-system", name: "castle-bootstrap" } as const;
-
-const itemShape = z.object({
-  /** Of the object or chart in castle.yaml. */
-  hash: z.string(),
-  /** "found": it is not castle's, or no longer. */
-  state: z.enum(["pending", "applied", "found"]),
-  /** Helm's, after castle's last change. */
-  revision: z.number().optional(),
-});
-type Item = z.infer<typeof itemShape>;
-/** By the name of each object and release. */
-type Installed = Record<string, Item>;
+import { RECORD, itemShape, type Item, type Installed } from "../../../formats/cluster/bootstrap-record.ts";
 
 interface ListPlan {
   /** For each entry, the part that must be applied. */

@@ -2,7 +2,8 @@ import { controlPlanes } from "../../../spec/control-planes.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { DATA_DISK_LIMITS } from "../../../spec/monitoring.ts";
 import { listStorageNodes } from "../../../spec/workload-nodes.ts";
-import { DISK_PATH, STORAGE_NAMESPACE } from "../storage/layout.ts";
+import { DISK_PATH } from "../../../formats/cluster/data-disk.ts";
+import { STORAGE_NAMESPACE } from "../storage/layout.ts";
 import { HEARTBEAT } from "./receivers.ts";
 
 interface AlertRule {

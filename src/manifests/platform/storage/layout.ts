@@ -1,5 +1,4 @@
-/** Where each storage node, and its mover, has the data disk. */
-export const DISK_PATH = "/var/mnt/castle";
+import { DISK_PATH } from "../../../formats/cluster/data-disk.ts";
 
 export const STORAGE_NAMESPACE = "castle-storage";
 export const STORAGE_CLASS = "castle";
@@ -48,16 +47,4 @@ export function volumePath(claim: Claim, area: Area = "volumes"): string {
   // An empty name or ".." would point at the data of other claims.
   if (parseClaim(name) === undefined) throw new TypeError(`"${name}" is not the name of a claim.`);
   return `${areaPath(area)}/${name}`;
-}
-
-/** A folder on the node's system disk, which a wipe empties. Its mover has it at the same path. */
-export const NODE_STATE_PATH = "/var/lib/kubelet/castle-storage";
-
-/**
- * A file that exists once `castle up` has created a PersistentVolume for all data in this etcd. It is not in etcd, so no
- * backup brings it back.
- * @param etcd the UID of the namespace kube-system, which an empty etcd gets anew
- */
-export function adoptedMarker(etcd: string): string {
-  return `${NODE_STATE_PATH}/adopted-${etcd}`;
 }

@@ -1,6 +1,6 @@
 import type { CastleNode } from "../../../../spec/castle.ts";
-import { formatMembership, isOfCard, splitList } from "./memberships.ts";
-import type { Membership } from "../../../../formats/secrets/machine-records.ts";
+import { formatMembership, splitList } from "./memberships.ts";
+import { type Membership, lacksFirewallCards } from "../../../../formats/secrets/machine-records.ts";
 import type { Predecessor } from "./records.ts";
 import {
   explainRefusal,
@@ -94,10 +94,8 @@ export function describeLacks(lacks: readonly Lack[]): readonly string[] {
   ];
 }
 
-/** castle 0.5.0 recorded the rules, but not the cards to which they applied. */
 export function findIdleFirewall(node: CastleNode, { guest, memberships }: Predecessor): readonly string[] {
-  const isOn = memberships.some(({ kind, fields }) => kind === "firewall" && fields["enable"] === "1");
-  if (!isOn || guest !== undefined || node.adopted !== undefined || memberships.some(isOfCard)) return [];
+  if (guest !== undefined || node.adopted !== undefined || !lacksFirewallCards(memberships)) return [];
   return [
     "may have a firewall that filters nothing, because its record names no card for it; if so, turn on Firewall for the card in Proxmox",
   ];

@@ -5,7 +5,7 @@ import type { CastleNode } from "../../../../spec/castle.ts";
 import { findCard, parseParts } from "../option-parts.ts";
 import type { Guest, MachineOptions, ProxmoxQuery } from "../proxmox-client.ts";
 import { isRefusal } from "../proxmox-failure.ts";
-import { type Kind, Membership, Unread } from "../../../../formats/secrets/machine-records.ts";
+import { type Kind, Membership, Unread, isOfCard } from "../../../../formats/secrets/machine-records.ts";
 
 export type Fields = Membership["fields"];
 export type Api = Pick<ProxmoxQuery, "client" | "signal">;
@@ -38,10 +38,6 @@ export function listFilteredCards(node: CastleNode, options: MachineOptions): re
   return (node.adopted ? [] : ["net0", ...node.nics.map(({ mac }) => mac)])
     .filter((name) => parseParts(options[findCard(options, name) ?? name] ?? "").get("firewall") === "1")
     .map((name) => ({ kind: "firewall", name, fields: { firewall: "1" } }));
-}
-
-export function isOfCard({ kind, fields }: Membership): boolean {
-  return kind === "firewall" && "firewall" in fields;
 }
 
 /** Proxmox generates IDs that it refuses for a new backup job: 5ba43da8-… returns as backup-5ba43da8-…. */

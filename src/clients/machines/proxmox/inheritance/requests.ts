@@ -2,8 +2,8 @@ import { omitFields } from "../../../../spec/config-tree.ts";
 import { findCard, formatParts, parseParts } from "../option-parts.ts";
 import type { Guest, ProxmoxQuery } from "../proxmox-client.ts";
 import { isRefusal } from "../proxmox-failure.ts";
-import { type Fields, isOfCard, readRows, splitList, toJobId } from "./memberships.ts";
-import type { Membership } from "../../../../formats/secrets/machine-records.ts";
+import { type Fields, readRows, splitList, toJobId } from "./memberships.ts";
+import { isOfCard, type Membership } from "../../../../formats/secrets/machine-records.ts";
 import type { Obstacle } from "./refusals.ts";
 
 type Request = readonly [method: "POST" | "PUT", path: string, form: Fields];

@@ -6,7 +6,7 @@ import {
 } from "../../../../clients/kubernetes/model/storage.ts";
 import { patchObject } from "../../../../clients/kubernetes/model/write.ts";
 import { sha256 } from "../../../../support/sha256.ts";
-import { CHECKED_ANNOTATION, FORMER_RESTORED_ANNOTATION } from "../../../../formats/kubernetes-keys.ts";
+import { formatCheckedMark, parseCheckedMark } from "../../../../formats/cluster/checked-mark.ts";
 import type { Mounted } from "./mounts.ts";
 
 /**
@@ -33,28 +33,21 @@ export async function markChecked(
   snapshot: string | undefined,
   signal: AbortSignal,
 ): Promise<void> {
-  const annotations = {
-    [CHECKED_ANNOTATION]: `${await identifyData(api, mounted, signal)} ${snapshot ?? ""}`.trim(),
-  };
+  const annotations = formatCheckedMark(await identifyData(api, mounted, signal), snapshot);
   await patchObject(api, PersistentVolumeClaims, { ...mounted.claim, signal }, { metadata: { annotations } });
 }
 
 export function isChecked({ metadata: { annotations } }: PersistentVolumeClaim): boolean {
-  return CHECKED_ANNOTATION in annotations || FORMER_RESTORED_ANNOTATION in annotations;
-}
-
-function readMark({ metadata }: PersistentVolumeClaim) {
-  const [disk, snapshot] = (metadata.annotations[CHECKED_ANNOTATION] ?? "").split(" ");
-  return { disk, snapshot };
+  return parseCheckedMark(annotations) !== undefined;
 }
 
 /** On any disk, so the claim may have lost that data since. */
 export function wasRestoredFrom(claim: PersistentVolumeClaim, snapshot: string): boolean {
-  return readMark(claim).snapshot === snapshot;
+  return parseCheckedMark(claim.metadata.annotations)?.snapshot === snapshot;
 }
 
 /** The snapshot that castle has restored to the claim on this disk. */
 export function findRestoredSnapshot(claim: PersistentVolumeClaim, disk: string): string | undefined {
-  const mark = readMark(claim);
-  return mark.disk === disk ? mark.snapshot : undefined;
+  const mark = parseCheckedMark(claim.metadata.annotations);
+  return mark?.disk === disk ? mark.snapshot : undefined;
 }

@@ -11,6 +11,7 @@ import { tryCall } from "../../../../support/try-call.ts";
 import { storeVerified } from "../../files/stored-backups.ts";
 import { damagedRepositoryError, readKeyFiles, type VolumeRepository, wrongKeyError } from "../repository.ts";
 import { decrypt, encrypt, type MasterKey } from "../restic-crypto.ts";
+import { repositoryFolder } from "../../../../formats/backup/repository.ts";
 
 const blobShape = z.object({
   id: z.string(),
@@ -107,7 +108,7 @@ export class TreeStore {
   /** Reads the newest indexes first, because they usually have the trees that have changed. */
   async #locate(id: string): Promise<PackedBlob> {
     const { storage, castle } = this.#repository;
-    const files = this.#trees.has(id) ? [] : await storage.list(`${castle}.volumes/index`);
+    const files = this.#trees.has(id) ? [] : await storage.list(`${repositoryFolder(castle)}/index`);
     for (const { name } of files.toSorted((one, other) => (other.modified ?? 0) - (one.modified ?? 0))) {
       if (this.#trees.has(id)) break;
       if (this.#readIndexes.has(name) || !/^[\da-f]{64}$/.test(name)) continue;
@@ -135,7 +136,7 @@ export class TreeStore {
   }
 
   #name(folder: string, id: string): string {
-    return `${this.#repository.castle}.volumes/${folder}/${folder === "data" ? `${id.slice(0, 2)}/` : ""}${id}`;
+    return `${repositoryFolder(this.#repository.castle)}/${folder}/${folder === "data" ? `${id.slice(0, 2)}/` : ""}${id}`;
   }
 
   #damagedError(kind: string, id: string): Error {
