@@ -1,98 +1,116 @@
-import { type KeyObject, X509Certificate, generateKeyPairSync, randomBytes, sign } from "node:crypto";
-import { TAGS, encode } from "./der.ts";
+import {
+  type KeyObject,
+  X509Certificate,
+  createPrivateKey,
+  createPublicKey,
+  generateKeyPairSync,
+  randomBytes,
+} from "node:crypto";
+import type { X509CertificateCreateParamsBase, X509CertificateCreateWithKeyParams } from "@peculiar/x509";
+import type { Secret } from "./secret.ts";
+import { DAY_MS } from "./units.ts";
 
-interface CertificateRequest {
-  readonly signer: KeyObject;
-  /** DER, as are the subject and the extensions. */
-  readonly issuer: Uint8Array;
-  readonly subject: Uint8Array;
-  readonly publicKey: KeyObject;
-  readonly from: Date;
-  readonly expires: Date;
-  readonly extensions: readonly Uint8Array[];
+/* Node.js reads X.509 certificates, but does not write them. */
+
+export type CertificateFields = X509CertificateCreateParamsBase &
+  Pick<X509CertificateCreateWithKeyParams, "issuer" | "subject">;
+
+/** Both are PEM. */
+export interface KeyAndCertificate {
+  readonly key: string;
+  readonly certificate: string;
 }
 
-const fromHex = (hex: string) => Buffer.from(hex, "hex");
-const ATTRIBUTES = { organization: "55040a", commonName: "550403" };
-const VERSION_3 = encode(TAGS.version, encode(TAGS.integer, Buffer.from([2])));
-const IS_AUTHORITY = fromHex("300f0603551d130101ff040530030101ff");
-const EXTENSIONS = { subjectKey: "551d0e", alternativeNames: "551d11", authorityKey: "551d23" };
-const ALGORITHMS = {
-  ed25519: { hash: null, identifier: fromHex("300506032b6570") },
-  ec: { hash: "sha256", identifier: fromHex("300a06082a8648ce3d040302") },
-  rsa: { hash: "sha256", identifier: fromHex("300d06092a864886f70d01010b0500") },
-};
+/** The library is slow to load, and most commands sign nothing. */
+export function loadX509(): Promise<typeof import("./x509-library.ts")> {
+  return import("./x509-library.ts");
+}
 
-/** @returns PEM */
-export function signCertificate(request: CertificateRequest): string {
-  const { signer, issuer, subject, publicKey, from, expires, extensions } = request;
-  const type = signer.asymmetricKeyType;
-  const { hash, identifier } = ALGORITHMS[type === "ed25519" || type === "ec" ? type : "rsa"];
-  const content = encode(
-    TAGS.sequence,
-    VERSION_3,
-    // The first byte keeps the serial number positive and free of padding.
-    encode(TAGS.integer, Buffer.from([1]), randomBytes(16)),
-    identifier,
-    issuer,
-    encode(TAGS.sequence, encodeTime(from), encodeTime(expires)),
-    subject,
-    publicKey.export({ type: "spki", format: "der" }),
-    encode(TAGS.extensions, encode(TAGS.sequence, ...extensions)),
-  );
-  const signature = encode(TAGS.bitString, Buffer.from([0]), sign(hash, content, signer));
-  return new X509Certificate(encode(TAGS.sequence, content, identifier, signature)).toString();
+/** @param pem with the standard or the Talos label */
+export function parsePrivateKey(pem: Secret): KeyObject {
+  return createPrivateKey(pem.reveal().replaceAll("ED25519 PRIVATE KEY", "PRIVATE KEY"));
 }
 
 /**
- * A server's key, and a certificate that is its own authority. Both are PEM.
- * @param names such as `IP:127.0.0.1,DNS:localhost`; addresses are IPv4
+ * Signs a certificate with a random serial number.
+ * @param signer an Ed25519, ECDSA, or RSA key
+ * @returns PEM
  */
-export function createSelfSigned(
+export async function signCertificate(
+  signer: KeyObject,
+  publicKey: KeyObject,
+  fields: CertificateFields,
+): Promise<string> {
+  const { X509CertificateGenerator } = await loadX509();
+  const pkcs8 = signer.export({ type: "pkcs8", format: "der" });
+  const certificate = await X509CertificateGenerator.create({
+    ...fields,
+    publicKey: publicKey.export({ type: "spki", format: "der" }),
+    signingKey: await crypto.subtle.importKey("pkcs8", pkcs8, chooseAlgorithm(signer), false, ["sign"]),
+  });
+  return `${certificate.toString("pem")}\n`;
+}
+
+function chooseAlgorithm(signer: KeyObject) {
+  const { kty, crv = "" } = signer.export({ format: "jwk" });
+  if (kty === "RSA") return { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256" };
+  return kty === "EC" ? { name: "ECDSA", namedCurve: crv } : { name: crv };
+}
+
+/**
+ * A server's key, and a certificate that is its own authority.
+ * @param names such as `IP:127.0.0.1,DNS:localhost`
+ */
+export async function createSelfSigned(
   commonName: string,
   names: string,
   days: number,
-): { readonly key: string; readonly certificate: string } {
-  const { publicKey, privateKey: signer } = generateKeyPairSync("ec", { namedCurve: "P-256" });
-  const subject = encodeName(["commonName", commonName]);
-  const list = names
-    .split(",")
-    .map((name) =>
-      name.startsWith("IP:")
-        ? encode(TAGS.ipAddress, Buffer.from(name.slice("IP:".length).split(".").map(Number)))
-        : encode(TAGS.dnsName, Buffer.from(name.slice("DNS:".length))),
-    );
+): Promise<KeyAndCertificate> {
+  const x509 = await loadX509();
+  const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  const subject = new x509.Name([{ CN: [{ utf8String: commonName }] }]);
   // Without an identifier of the key, a client confuses authorities that have the same name.
-  const keyId = randomBytes(20);
-  const extensions = [
-    IS_AUTHORITY,
-    encodeExtension("subjectKey", encode(TAGS.octetString, keyId)),
-    encodeExtension("authorityKey", encode(TAGS.sequence, encode(TAGS.keyIdentifier, keyId))),
-    encodeExtension("alternativeNames", encode(TAGS.sequence, ...list)),
-  ];
-  const from = new Date();
-  const expires = new Date(from.getTime() + days * 86_400_000);
-  return {
-    key: signer.export({ type: "pkcs8", format: "pem" }).toString(),
-    certificate: signCertificate({ signer, issuer: subject, subject, publicKey, from, expires, extensions }),
-  };
-}
-
-export function encodeName(...attributes: readonly (readonly [keyof typeof ATTRIBUTES, string])[]): Buffer {
-  const sets = attributes.map(([name, value]) => {
-    const parts = [encode(TAGS.oid, fromHex(ATTRIBUTES[name])), encode(TAGS.utf8String, Buffer.from(value))];
-    return encode(TAGS.set, encode(TAGS.sequence, ...parts));
+  const keyId = randomBytes(20).toString("hex");
+  const notBefore = new Date();
+  const certificate = await signCertificate(privateKey, publicKey, {
+    issuer: subject,
+    subject,
+    notBefore,
+    notAfter: new Date(notBefore.getTime() + days * DAY_MS),
+    extensions: [
+      new x509.BasicConstraintsExtension(true, undefined, true),
+      new x509.SubjectKeyIdentifierExtension(keyId),
+      new x509.AuthorityKeyIdentifierExtension(keyId),
+      new x509.SubjectAlternativeNameExtension(
+        names
+          .split(",")
+          .map((name) => ({ type: name.startsWith("IP:") ? "ip" : "dns", value: name.replace(/^\w+:/, "") })),
+      ),
+    ],
   });
-  return encode(TAGS.sequence, ...sets);
+  return { key: privateKey.export({ type: "pkcs8", format: "pem" }).toString(), certificate };
 }
 
-function encodeExtension(name: keyof typeof EXTENSIONS, value: Uint8Array): Buffer {
-  return encode(TAGS.sequence, encode(TAGS.oid, fromHex(EXTENSIONS[name])), encode(TAGS.octetString, value));
-}
-
-function encodeTime(date: Date): Buffer {
-  const time = Buffer.from(`${date.toISOString().replaceAll(/[-:T]|\..*/g, "")}Z`);
-  return date.getUTCFullYear() < 2050
-    ? encode(TAGS.utcTime, time.subarray(2))
-    : encode(TAGS.generalizedTime, time);
+/**
+ * Signs a certificate again with a later expiry date, keeping its key, its subject, and its extensions.
+ * @param authorityKey PEM, with the standard or the Talos label
+ * @returns PEM; undefined if another key has signed the certificate
+ */
+export async function extendCertificate(
+  pem: string,
+  authorityKey: Secret,
+  until: Date,
+): Promise<string | undefined> {
+  const signer = parsePrivateKey(authorityKey);
+  const certificate = new X509Certificate(pem);
+  if (!certificate.verify(createPublicKey(signer))) return undefined;
+  const x509 = await loadX509();
+  const { issuerName, subjectName, notBefore, extensions } = new x509.X509Certificate(certificate.raw);
+  return signCertificate(signer, certificate.publicKey, {
+    issuer: issuerName,
+    subject: subjectName,
+    notBefore,
+    notAfter: until,
+    extensions,
+  });
 }

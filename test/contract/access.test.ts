@@ -114,7 +114,7 @@ describe.skipIf(talosctl === undefined)("access for other people", () => {
     ] as const) {
       const expires = new Date(Date.UTC(year, 1, 2, 3, 4, 5));
       const identity = { user: "guest", group: "os:reader", now: new Date(), expires };
-      const { authority, certificate, key } = issueCredentials(readAuthority(bundle, name), identity);
+      const { authority, certificate, key } = await issueCredentials(readAuthority(bundle, name), identity);
       const client = new X509Certificate(certificate);
       expect(client).toMatchObject({
         subject: "O=os:reader\nCN=guest",

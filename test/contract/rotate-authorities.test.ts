@@ -163,7 +163,7 @@ describe.skipIf(talosctl === undefined)("the rotation of a CA", () => {
         })
       ).nodes;
       const issuer = readAuthority(bundle, "kubernetes");
-      const admin = issueAdmin("kubernetes", issuer, [issuer], new Date());
+      const admin = await issueAdmin("kubernetes", issuer, [issuer], new Date());
       const kubeconfig = withClientCertificate(
         kubeconfigFor("", "https://192.168.1.210:6443"),
         "admin",

@@ -42,17 +42,16 @@ describe.skipIf(found === undefined)("talosctl", () => {
     expect((await run(path, ["version", "--client", "--short"])).stdout).toContain(versions.talos);
   });
 
-  it("signs a client certificate with etcd's authority, and leaves no key behind", async () => {
-    const { authority, certificate, key } = await createEtcdCredentials(tool, secrets);
+  it("signs a client certificate with etcd's authority", async () => {
+    const { authority, certificate, key } = await createEtcdCredentials(secrets, new Date());
     const client = new X509Certificate(certificate);
     expect(client.verify(new X509Certificate(authority).publicKey)).toBe(true);
     expect(client.checkPrivateKey(createPrivateKey(key.reveal()))).toBe(true);
     expect(new X509Certificate(authority).subject).toContain("etcd");
-    expect(await readdir(tool.folder)).toEqual([]);
   });
 
   it("signs a certificate whose only role is to back up etcd", async () => {
-    const { authority, certificate, key } = await createSnapshotCredentials(tool, secrets);
+    const { authority, certificate, key } = await createSnapshotCredentials(secrets, new Date());
     const client = new X509Certificate(certificate);
     expect(client.subject).toBe("O=os:etcd:backup");
     expect(client.issuer).toBe("O=talos");

@@ -244,7 +244,7 @@ test.runIf(process.platform === "linux").for(["configured", "unconfigured"])(
     ]);
     const address = "127.77.3.212";
     const maintenance = state === "unconfigured";
-    const identity = createSelfSigned("second", `IP:${address}`, 1);
+    const identity = await createSelfSigned("second", `IP:${address}`, 1);
     const server = await fakeNode(
       { machine: { Logs: logs } },
       { host: address, port: 50_000, identity, maintenance },
@@ -254,7 +254,7 @@ test.runIf(process.platform === "linux").for(["configured", "unconfigured"])(
     const loaded = await load();
     const nodes = loaded.castle.nodes.flatMap((node) => [node, { ...node, name: "second", address }]);
     const context = { ...loaded, castle: { ...loaded.castle, nodes } };
-    const { certificate } = maintenance ? createSelfSigned("other", "DNS:other", 1) : identity;
+    const { certificate } = maintenance ? await createSelfSigned("other", "DNS:other", 1) : identity;
     const config = talosconfig("fortress")
       .reveal()
       .replace(/ ca: .*/, ` ca: ${btoa(certificate)}`);

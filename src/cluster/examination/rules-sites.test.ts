@@ -1,13 +1,17 @@
 import { describe, expect, it, test } from "vitest";
 import { AT } from "../../../test/fixtures/examination/healthy.ts";
 import {
-  HOST,
   withFields,
   withNodeState,
   object,
   platformDoctorInput,
 } from "../../../test/fixtures/examination/platform.ts";
-import { type FaultyObject, tls, route } from "../../../test/fixtures/examination/faulty-objects.ts";
+import {
+  type FaultyObject,
+  fittingTls,
+  foreignTls,
+  route,
+} from "../../../test/fixtures/examination/faulty-objects.ts";
 import { diagnose } from "../../../test/fixtures/examination/diagnose.ts";
 
 describe("each rule for a site reports its ID and object, and no other finding", () => {
@@ -76,13 +80,13 @@ describe("each rule for a site reports its ID and object, and no other finding",
     ],
     [
       "certificate-name: Secret site-blog/web-tls",
-      { objects: (healthy) => [...healthy, tls("other.example", 90), route] },
+      { objects: (healthy) => [...healthy, foreignTls, route] },
       "it is for other.example",
     ],
     [
       "certificate-expiry: Secret site-blog/web-tls",
       {
-        objects: (healthy) => [...healthy, tls(HOST, 90), route],
+        objects: (healthy) => [...healthy, fittingTls, route],
         examination: () => ({ at: new Date(Date.now() + 80 * 86_400_000) }),
       },
       "expires in",

@@ -1,14 +1,19 @@
 import { describe, expect, it, test } from "vitest";
 import {
   type Change,
-  HOST,
   INGRESS,
   withFields,
   withNodeState,
   platformDoctorInput,
   platformExamination,
 } from "../../../test/fixtures/examination/platform.ts";
-import { tls, route, holders, flux, exclude } from "../../../test/fixtures/examination/faulty-objects.ts";
+import {
+  fittingTls,
+  route,
+  holders,
+  flux,
+  exclude,
+} from "../../../test/fixtures/examination/faulty-objects.ts";
 import { rules } from "./diagnose.ts";
 import { judgeHealth } from "./health.ts";
 import { findUnexplained } from "./unexplained.ts";
@@ -24,7 +29,7 @@ describe("a healthy cluster with a platform", () => {
   });
 
   it.each<[string, Change]>([
-    ["a certificate that fits and lasts", { objects: (healthy) => [...healthy, tls(HOST, 90), route] }],
+    ["a certificate that fits and lasts", { objects: (healthy) => [...healthy, fittingTls, route] }],
     [
       "a container that declares no port and listens",
       {

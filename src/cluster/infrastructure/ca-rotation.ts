@@ -61,20 +61,20 @@ const ADMIN_GROUPS = { talos: "os:admin", kubernetes: "system:masters" } as cons
 const ADMIN_LIFETIME_MS = 365 * 24 * 3_600_000;
 
 /** An administrator's credentials. @param trusted the CAs that may have signed the server's certificate */
-export function issueAdmin(
+export async function issueAdmin(
   name: AuthorityName,
   issuer: Authority,
   trusted: readonly Authority[],
   now: Date,
-): Credentials {
+): Promise<Credentials> {
   const expires = new Date(now.getTime() + ADMIN_LIFETIME_MS);
   return {
-    ...issueCredentials(issuer, { user: "admin", group: ADMIN_GROUPS[name], now, expires }),
+    ...(await issueCredentials(issuer, { user: "admin", group: ADMIN_GROUPS[name], now, expires })),
     authority: trusted.map(({ certificate }) => certificate).join(""),
   };
 }
 
 /** Credentials that work with nodes in the rotation's phase and in the one before. */
-export function issuePhaseAdmin({ name, phase, old, next }: CaRotation, now: Date): Credentials {
+export function issuePhaseAdmin({ name, phase, old, next }: CaRotation, now: Date): Promise<Credentials> {
   return issueAdmin(name, phase === "trust" ? old : next, [next, old], now);
 }

@@ -3,10 +3,10 @@ import { readCredentials as readKubeconfig } from "../../clients/kubernetes/cred
 import { extendStore, type SecretStore } from "../../clients/secrets/store.ts";
 import { Secret } from "../../support/secret.ts";
 import { readAuthority } from "../../clients/talos/authorities.ts";
-import { extendCertificate } from "../../clients/talos/extended-certificate.ts";
 import { readCredentials, readTargets } from "../../clients/talos/talosconfig.ts";
 import type { CastleRun } from "./castle-run.ts";
 import { DAY_MS } from "../../support/units.ts";
+import { extendCertificate } from "../../support/sign-certificate.ts";
 
 interface ClientCertificate {
   /** PEM. */
@@ -85,7 +85,7 @@ export function withRenewedCredentials(store: SecretStore, now: () => Date): Sec
       if (saved === undefined || (name !== "talosconfig" && name !== "kubeconfig")) return saved;
       if (!isExpiring(name, saved, now())) return saved;
       const bundle = await store.get("talos-secrets");
-      return (bundle && renewCredential(name, saved, { bundle, now: now() })) ?? saved;
+      return (bundle && (await renewCredential(name, saved, { bundle, now: now() }))) ?? saved;
     },
   });
 }
@@ -101,15 +101,15 @@ function isExpiring(name: CredentialName, saved: Secret, now: Date): boolean {
 }
 
 /** @returns undefined if the credential was signed with other secrets */
-function renewCredential(
+async function renewCredential(
   name: CredentialName,
   saved: Secret,
   { bundle, now }: { readonly bundle: Secret; readonly now: Date },
-): Secret | undefined {
+): Promise<Secret | undefined> {
   try {
     const { certificate } = parseClientCertificate(name, saved);
     const until = new Date(now.getTime() + LIFE_MS);
-    const renewed = extendCertificate(certificate, readAuthority(bundle, AUTHORITIES[name]).key, until);
+    const renewed = await extendCertificate(certificate, readAuthority(bundle, AUTHORITIES[name]).key, until);
     if (renewed === undefined) return undefined;
     const [old, fresh] = [certificate, renewed].map((pem) => Buffer.from(pem).toString("base64"));
     return old === undefined || fresh === undefined

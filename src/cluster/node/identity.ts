@@ -74,18 +74,21 @@ export async function renderIdentity(run: IdentityRun): Promise<CastleIdentity> 
   const secrets = needsDiskKey(castle) ? { bundle, diskKey: await ensureDiskKey(run) } : { bundle };
   const rendered = await renderConfigs(tool, castle, infrastructure.nodes, secrets);
   const rotation = await readCaRotation(run);
-  const configs = rotation === undefined ? rendered : followRotation(rendered, rotation);
+  const configs = rotation === undefined ? rendered : await followRotation(rendered, rotation);
   await writeConfigs(home.talos, configs);
   return { configs, credentials: readCredentials(configs.talosconfig) };
 }
 
 /** A node that is replaced or restored during a rotation joins in its phase, so a dead node cannot block it. */
-function followRotation({ nodes, talosconfig }: CastleConfigs, rotation: CaRotation): CastleConfigs {
+async function followRotation(
+  { nodes, talosconfig }: CastleConfigs,
+  rotation: CaRotation,
+): Promise<CastleConfigs> {
   return {
     nodes: new Map([...nodes].map(([name, config]) => [name, applyPhase(config.reveal(), rotation)])),
     talosconfig:
       rotation.name === "talos"
-        ? replaceCredentials(talosconfig, issuePhaseAdmin(rotation, new Date()))
+        ? replaceCredentials(talosconfig, await issuePhaseAdmin(rotation, new Date()))
         : talosconfig,
   };
 }

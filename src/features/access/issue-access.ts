@@ -64,7 +64,7 @@ export async function issueAccess(
   const { file, user, role, lan } = request;
   const { authority, expires } = await planAccess(run, request);
   const group = request.file === "kubeconfig" ? nameGroup(request.role) : `os:${role}`;
-  const credentials = issueCredentials(authority, { user, group, now: run.now(), expires });
+  const credentials = await issueCredentials(authority, { user, group, now: run.now(), expires });
   const admin = await requireSecret(run, file);
   const onLan =
     file === "kubeconfig"

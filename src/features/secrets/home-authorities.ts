@@ -38,7 +38,7 @@ export async function addHomeAuthorities(
       const values = Object.entries({
         [formerName(bundle)]: bundle,
         "talos-secrets": replaceAuthority(bundle, name, next),
-        [CREDENTIAL_NAMES[name]]: replaceAdmin(credential, name, issueAdmin(name, next, [next], now())),
+        [CREDENTIAL_NAMES[name]]: replaceAdmin(credential, name, await issueAdmin(name, next, [next], now())),
         "ca-rotation": formatCaRotation(undefined),
       });
       version = changeVersion(

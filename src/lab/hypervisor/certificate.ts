@@ -26,7 +26,7 @@ export async function serverCertificate(folder: string, names = LOOPBACK): Promi
   const kept = await readFile(path, "utf8").catch(() => "");
   const usable = split(kept);
   if (usable !== undefined) return usable;
-  const { key, certificate } = createSelfSigned("castle lab", names, VALIDITY_DAYS);
+  const { key, certificate } = await createSelfSigned("castle lab", names, VALIDITY_DAYS);
   await writeFileAtomic(path, key + certificate);
   return { key, certificate, fingerprint: new X509Certificate(certificate).fingerprint256 };
 }

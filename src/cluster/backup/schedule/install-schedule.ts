@@ -185,7 +185,7 @@ async function buildSettings(
 
 /** @returns nothing if the installed Secret was made from the same inputs */
 async function buildSecret(
-  { castle, store, programs, home, signal }: CastleRun,
+  { castle, store, now }: CastleRun,
   {
     spec,
     recipient,
@@ -206,10 +206,7 @@ async function buildSecret(
     ]),
   );
   if (digest === installed) return [];
-  const talos = await createSnapshotCredentials(
-    { path: programs.talosctl, folder: home.talos, signal },
-    bundle,
-  );
+  const talos = await createSnapshotCredentials(bundle, now());
   const contents = Object.entries({
     [SCHEDULE_FILES.settings]: JSON.stringify(settings),
     [SCHEDULE_FILES.talos]: JSON.stringify({ ...talos, key: talos.key.reveal() }),

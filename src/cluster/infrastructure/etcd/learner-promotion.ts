@@ -12,10 +12,7 @@ const ETCD_PORT = 2379;
 /** Milliseconds. etcd responds immediately; if its port cannot be reached from here, Talos promotes the learner later. */
 const PROMOTE_TIMEOUT_MS = 2_000;
 
-export type PromotionRun = Pick<
-  CastleRun,
-  "castle" | "infrastructure" | "home" | "programs" | "store" | "signal"
->;
+export type PromotionRun = Pick<CastleRun, "castle" | "infrastructure" | "store" | "now" | "signal">;
 
 /**
  * Promotes learners as soon as etcd considers them in sync. Talos tries once, usually too early, and retries only after
@@ -96,16 +93,10 @@ export class LearnerPromotion {
   }
 }
 
-async function credentialsFromStore({
-  store,
-  programs,
-  home,
-  signal,
-}: PromotionRun): Promise<Credentials | undefined> {
+async function credentialsFromStore({ store, now }: PromotionRun): Promise<Credentials | undefined> {
   try {
     const bundle = await store.get("talos-secrets");
-    const tool = { path: programs.talosctl, folder: home.talos, signal };
-    return bundle === undefined ? undefined : await createEtcdCredentials(tool, bundle);
+    return bundle === undefined ? undefined : await createEtcdCredentials(bundle, now());
   } catch (error) {
     return ignoreFailure(error);
   }

@@ -6,7 +6,7 @@ import type { Credentials } from "../../../clients/talos/talosconfig.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { probePhase } from "./nodes.ts";
 
-const CAS = { old: createAuthority(), next: createAuthority() };
+const CAS = { old: await createAuthority(), next: await createAuthority() };
 
 it.each([
   ["trust", "old", ["old"], "talos/refused"],

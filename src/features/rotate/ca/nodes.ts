@@ -83,10 +83,10 @@ export async function probePhase(
   { node, now }: { readonly node: CastleNode; readonly now: Date },
   call: (credentials: Credentials) => Promise<unknown>,
 ): Promise<string | undefined> {
-  await call(issueAdmin(name, next, [phase === "trust" ? old : next], now));
+  await call(await issueAdmin(name, next, [phase === "trust" ? old : next], now));
   if (phase !== "drop") return undefined;
   try {
-    await call(issueAdmin(name, old, [next], now));
+    await call(await issueAdmin(name, old, [next], now));
     return `${node.name} still accepts the old CA`;
   } catch (error) {
     if (isFailure(error) && error.code.endsWith("/refused")) return undefined;

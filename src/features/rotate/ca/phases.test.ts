@@ -14,7 +14,7 @@ import { known } from "../../../spec/known.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { type CaCluster, runPhases } from "./phases.ts";
 
-const [old, next] = [createAuthority(), createAuthority()];
+const [old, next] = [await createAuthority(), await createAuthority()];
 const FIRST: CaRotation = { cluster: "id", name: "talos", phase: "trust", old, next };
 const BUNDLE = createBundle("id", old);
 const nodes = [fortressNode("worker", 1), fortressNode("controlplane", 1)];
@@ -98,7 +98,7 @@ it("a run with an outdated record goes on from the phase that the nodes have rea
 
 it("nothing is changed if a node has a CA that the record does not know", async () => {
   const { configs, events, rotate } = open();
-  configs.set(WORKER, formatConfig(createAuthority()));
+  configs.set(WORKER, formatConfig(await createAuthority()));
   await expect(rotate()).rejects.toMatchObject({ code: "talos/secrets-outdated" });
   expect(events).toEqual([]);
 });

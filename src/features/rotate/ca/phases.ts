@@ -64,7 +64,7 @@ export async function runPhases(run: PhaseRun, cluster: CaCluster, recorded: CaR
     const rotation = { ...recorded, phase };
     // Separate writes, because a remote store writes one secret at a time, in its own order.
     await saveDurably(run.store, { "ca-rotation": formatCaRotation(rotation) });
-    await saveAdmin(run, cluster, rotation.name, issuePhaseAdmin(rotation, run.now()));
+    await saveAdmin(run, cluster, rotation.name, await issuePhaseAdmin(rotation, run.now()));
     await runStep(run.report, { id: `ca-${phase}`, title: TITLES[phase] }, async () => {
       await changeNodes(run, cluster, rotation, [...configs.keys()]);
       if (failures[0] !== undefined) throw failures[0];
@@ -80,7 +80,7 @@ export async function runPhases(run: PhaseRun, cluster: CaCluster, recorded: CaR
 export async function finishInStore(run: PhaseRun, rotation: CaRotation, cluster?: CaCluster): Promise<void> {
   const { name, next } = rotation;
   await replaceBundle(run, rotation);
-  await saveAdmin(run, cluster, name, issueAdmin(name, next, [next], run.now()));
+  await saveAdmin(run, cluster, name, await issueAdmin(name, next, [next], run.now()));
   await saveDurably(run.store, { "ca-rotation": formatCaRotation(undefined) });
 }
 

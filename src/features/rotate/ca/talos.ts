@@ -22,10 +22,10 @@ export function openTalosCluster(
   return {
     // A worker gets its certificate, and the CAs that it accepts, from a control plane.
     roles: ["controlplane", "worker"],
-    readConfig: (node) => readNodeConfig(run, node, [signWith(next), signWith(old)]),
+    readConfig: async (node) => readNodeConfig(run, node, [await signWith(next), await signWith(old)]),
     changeNode: async (node, rotation, config) => {
       if (config !== undefined) {
-        await withNode(run, node, issuePhaseAdmin(rotation, now()), (client) =>
+        await withNode(run, node, await issuePhaseAdmin(rotation, now()), (client) =>
           applyConfig(client, config, { mode: "NO_REBOOT", signal }),
         );
       }

@@ -49,7 +49,7 @@ export async function finishWithoutCluster(
   const { report, signal } = run;
   const talos =
     rotation.name === "talos"
-      ? issuePhaseAdmin(rotation, run.now())
+      ? await issuePhaseAdmin(rotation, run.now())
       : readCredentials(await requireSecret(run, "talosconfig"));
   for (const node of workers) {
     try {
