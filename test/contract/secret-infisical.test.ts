@@ -14,6 +14,8 @@ import { locateReleased } from "../fixtures/released-files.ts";
 
 beforeEach(createRoot);
 
+const locateFile = (name: string) => locateReleased("2604a265", `infisical/${name}.json`);
+
 describe("with Infisical", () => {
   it.each([{ CI: "true" }, {}])(
     "a fresh machine with %j never encrypts a backup for its own key",
@@ -139,7 +141,6 @@ describe("a write that Infisical does not accept", () => {
   });
 
   it("no longer blocks the queue of 0.5.0, whose values read as before", async () => {
-    const locateFile = (name: string) => locateReleased("2604a265", `infisical/${name}.json`);
     await cp(locateFile("vault"), locate("server/vault.json"));
     const { add } = await startInfisical();
     const [laptop, other] = [await add("laptop"), await add("other")];

@@ -122,14 +122,15 @@ describe("the secret store", () => {
 describe("the backup", () => {
   it.each(RELEASES)("of %s opens, with the secrets of later rotations", async (release) => {
     const { storage } = await openCheckout(release);
-    const [{ name = "", taken } = {}] = await readBackups(storage, "fort");
+    const [backup] = await readBackups(storage, "fort");
+    const name = backup?.name ?? "";
     const sealed = (await storage.read(name)) ?? Buffer.of();
     const { manifest, spec, snapshot, secrets } = await openStoredBackup(
       { storage, name },
       sealed,
       RELEASED_IDENTITY,
     );
-    expect(manifest).toMatchObject({ castle: "fort", cluster: "id", taken: taken?.toISOString() });
+    expect(manifest).toMatchObject({ castle: "fort", cluster: "id", taken: backup?.taken.toISOString() });
     expect(spec).toBe(await readFile(locateReleased(release, "castle.yaml"), "utf8"));
     expect(snapshot).toEqual(
       encodeKeys([{ key: "/registry/configmaps/shop/settings", value: "{}", revision: 1 }]),

@@ -23,6 +23,7 @@ export async function describePlan(
     flags,
   );
   const { machines, faults, nodes, platform, backupSchedule, podNetwork = [], bootstrap = [] } = plan;
+  const { migrations = [] } = plan;
   const { creates, updates, replaces, destroys, adopts, refusal, foreignDevices = [] } = machines;
   const lab = getLab(castle)?.lab;
   // A dry run prints these lines with its plan.
@@ -51,6 +52,7 @@ export async function describePlan(
       ...(podNetwork.length === 0 ? {} : { podNetwork }),
       ...(bootstrap.length === 0 ? {} : { bootstrap }),
       backupSchedule,
+      ...(migrations.length === 0 ? {} : { migrations }),
       ...(platform === undefined ? {} : { platform }),
       warnings,
       notes,
@@ -68,6 +70,7 @@ export async function describePlan(
       ...bootstrap.map((entry) => `  + bootstrap: ${entry} would be applied`),
       ...(platform === undefined ? [] : platformLines(platform)),
       ...(backupSchedule === undefined ? [] : [`  ~ backup schedule: ${backupSchedule}`]),
+      ...migrations.map((description) => `  · migration: ${description}`),
       ...formatWarnings(warnings).map((lines) => lines.replaceAll(/^/gm, "  ")),
       ...valueLines,
       ...notes.map((note) => `  · ${note}`),

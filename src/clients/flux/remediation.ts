@@ -133,6 +133,10 @@ async function listPending(
   return pending;
 }
 
+export async function isRemediationPaused(api: KubernetesApi, signal: AbortSignal): Promise<boolean> {
+  return (await readScope(api, signal)) !== undefined;
+}
+
 async function readScope(api: KubernetesApi, signal: AbortSignal): Promise<Scope | undefined> {
   const policy = await find(api, Policies, { name: POLICY_NAME, signal });
   if (policy === undefined) return undefined;

@@ -1,4 +1,3 @@
-import { join } from "node:path";
 import {
   type ProxmoxConnection,
   selectProviders,
@@ -85,7 +84,7 @@ function connectTo(
     imageDatastore,
     bridge,
     pool,
-    hostsFile: home && join(home.folder, "proxmox-hosts.json"),
+    hostsFile: home?.proxmoxHosts,
   };
 }
 

@@ -27,6 +27,7 @@ import { tryPoll } from "../../support/poll.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import { applyTalosManifests, readTalosManifests } from "../infrastructure/talos-manifests.ts";
+import { runMigrations } from "./migrations.ts";
 
 /* The phases of `up` from the Kubernetes API on. `up.ts` has their order. */
 
@@ -171,9 +172,14 @@ async function withRoots({ infrastructure, platform }: UpRun): Promise<UpRun["in
 }
 
 /** Runs before anything creates claims or their pods. */
-export async function prepareClaims(run: RecoveryRun, { api, isEmpty }: OpenCluster): Promise<void> {
+export async function prepareClaims(
+  run: RecoveryRun,
+  { api, isEmpty }: OpenCluster,
+  prepared: Promise<PreparedPlatform> | undefined,
+): Promise<void> {
   await withApiRetry(run, async () => run.recovery?.hold?.(api));
   await restoreExternalVolumes(run, api);
+  await runMigrations({ ...run, api, findEndpoints: async () => (await prepared)?.endpoints });
   await withApiRetry(run, () => recreateClaims(run, api, isEmpty));
 }
 

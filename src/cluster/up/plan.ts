@@ -30,6 +30,7 @@ import { describeNetworkPlan, planBootstrap } from "../platform/pod-network/plan
 import { readRunningConfigs } from "../node/preconditions.ts";
 import type { NodePlan } from "./documents.ts";
 import type { PlatformPlan } from "../platform/gitops/documents.ts";
+import { planMigrations } from "./migrations.ts";
 
 /** Milliseconds for which an unresponsive node is queried again before its state counts as unknown. */
 const UNREACHABLE_TIMEOUT_MS = 6_000;
@@ -45,6 +46,8 @@ export interface CastlePlan extends MachinePlan {
   /** What would be applied from the list `bootstrap`, as text. */
   readonly bootstrap?: readonly string[];
   readonly backupSchedule?: ScheduleChange | undefined;
+  /** What an earlier release has left to change, as text. It does not count as a difference from the spec. */
+  readonly migrations?: readonly string[] | undefined;
   /** With gitops. */
   readonly platform?: PlatformPlan;
 }
@@ -65,8 +68,20 @@ export async function planCastle(run: PlatformRun): Promise<CastlePlan> {
     run.platform === undefined ? undefined : planPlatform(run, run.platform),
     planSchedule(run),
   ]);
-  const [network, bootstrap] = await Promise.all([planPodNetwork(run, plan), planList(run, plan)]);
-  return { ...plan, ...network, bootstrap, ...(platform && { platform }), backupSchedule };
+  const [network, bootstrap, migrations] = await Promise.all([
+    planPodNetwork(run, plan),
+    planList(run, plan),
+    findMigrations(run, plan),
+  ]);
+  return { ...plan, ...network, bootstrap, ...(platform && { platform }), backupSchedule, migrations };
+}
+
+async function findMigrations(
+  run: PlatformRun,
+  { nodes }: CastlePlan,
+): Promise<readonly string[] | undefined> {
+  if (!nodes.some(({ change }) => change === "none" || change === "reconfigure")) return undefined;
+  return queryRunningCluster(run, (api, signal) => planMigrations({ ...run, api, signal }));
 }
 
 async function planList(run: PlatformRun, { nodes }: CastlePlan): Promise<readonly string[]> {

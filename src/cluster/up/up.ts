@@ -88,7 +88,7 @@ async function runPhases(original: UpRun): Promise<UpResult> {
   const api = after([access], (cluster) => startApi(run, cluster, elapsed));
 
   // Workloads. Before nodes are admitted, more work for a new API server delays its controllers, which give up after 10 s.
-  const external = after([access, admitted], (cluster) => prepareClaims(run, cluster));
+  const external = after([access, admitted], (cluster) => prepareClaims(run, cluster, prepared));
   const storage = after([access, nodes, external], (cluster) => reconcileStorage(run, cluster.api));
   // Restoring volumes may take hours, and workloads wait for them.
   const runnable = run.restoreVolumes === undefined ? nodes : storage;

@@ -36,6 +36,12 @@ export const upDocuments = {
         .optional()
         .describe("The charts and objects of bootstrap that castle up would apply"),
       backupSchedule: z.enum(["install", "update", "resume", "remove"]).optional(),
+      migrations: z
+        .array(z.string())
+        .optional()
+        .describe(
+          "What castle up would change because an earlier release has left it. It does not set differs",
+        ),
       platform: platformPlan.optional().describe("With gitops: the repository"),
       warnings: warningsWithIds,
       notes: z

@@ -31,5 +31,5 @@ export interface StoredCopy extends Readonly<z.infer<typeof keptCopyShape>> {
 }
 
 export const keptFolder = (castle: string): string => `${castle}.kept`;
-export const keptFileName = (castle: string, { snapshot }: StoredCopy) =>
+export const keptFileName = (castle: string, { snapshot }: StoredCopy): string =>
   `${keptFolder(castle)}/${encodeURIComponent(snapshot)}.json`;

@@ -58,7 +58,7 @@ export const originFileShape = originShape
 
 export type NewOrigin = Omit<z.infer<typeof originFileShape>, "hasVolumes">;
 
-export const formatJson = (value: object) => Buffer.from(`${JSON.stringify(value, undefined, 2)}\n`);
+export const formatJson = (value: object): Buffer => Buffer.from(`${JSON.stringify(value, undefined, 2)}\n`);
 
 /** The unencrypted files next to a backup, by name. */
 export function formatSidecars(

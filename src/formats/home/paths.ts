@@ -16,6 +16,8 @@ export interface CastleHome {
   readonly kubeconfig: string;
   readonly talosconfig: string;
   readonly lock: string;
+  /** Where the hosts of the Proxmox cluster serve the API. */
+  readonly proxmoxHosts: string;
   /** The last failed command, for a bug report. */
   readonly failure: string;
   /** The current and former names, addresses, MACs and VM IDs of the nodes. */
@@ -43,6 +45,7 @@ export function homeOf(specFolder: string, name: string): CastleHome {
     kubeconfig: join(folder, "kubeconfig"),
     talosconfig: join(folder, "talosconfig"),
     lock: join(folder, "lock"),
+    proxmoxHosts: join(folder, "proxmox-hosts.json"),
     failure: join(folder, "failure.json"),
     ledger: join(folder, "ledger.json"),
     volumes: join(folder, "volumes.json"),

@@ -8,7 +8,6 @@ import { Namespaces } from "../../../src/clients/kubernetes/model/core.ts";
 import { get } from "../../../src/clients/kubernetes/model/read.ts";
 import { PersistentVolumeClaims, PersistentVolumes } from "../../../src/clients/kubernetes/model/storage.ts";
 import { createObject, patchObject } from "../../../src/clients/kubernetes/model/write.ts";
-import { restoreExternalVolumes } from "../../../src/cluster/backup/restore/external-volumes.ts";
 import { run } from "../../../src/support/run.ts";
 import {
   Claims,
@@ -18,10 +17,10 @@ import {
 } from "../../../src/cluster/backup/volumes/claims/definitions.ts";
 import { volumeShape } from "../../../src/formats/secrets/external-volumes.ts";
 import { type ApiServer, openApiServer } from "../../fixtures/api-server.ts";
-import { memoryStore } from "../../fixtures/memory-store.ts";
 import { canRunLab, part } from "../../fixtures/parts.ts";
 import { FluxCluster } from "../../fixtures/pruning/flux-cluster.ts";
 import { kustomization } from "../../fixtures/pruning/items.ts";
+import { releaseAllFields } from "../../../src/cluster/backup/volumes/claims/field-ownership.ts";
 import { REQUEST, signal } from "./driver-cluster.ts";
 
 const SNAPSHOT = { apiGroup: "snapshot.storage.k8s.io", kind: "VolumeSnapshot", name: "monday" };
@@ -112,13 +111,7 @@ describe.skipIf(!canRunLab)("the real Helm, after a rebuild", { timeout: 180_000
     await install(next, "earlier", 1);
     await expect(install(next, "earlier", 2)).rejects.toThrow("volume-binder");
     const warnings: unknown[] = [];
-    const up = {
-      store: memoryStore(),
-      signal,
-      report: (event: unknown) => void warnings.push(event),
-      timeout: 1,
-    };
-    await restoreExternalVolumes(up, next.api);
+    await releaseAllFields({ api: next.api, signal, report: (event) => void warnings.push(event) });
     await expectUpgrade("earlier", 2);
     expect(warnings).toEqual([]);
   });

@@ -7,7 +7,6 @@ import { MANAGER_QUERY } from "../../../clients/kubernetes/model/write.ts";
 import { unexpectedResponseError } from "../../../clients/kubernetes/read-resource.ts";
 import { Secret } from "../../../support/secret.ts";
 import type { RestoringRun } from "../../infrastructure/restoring-run.ts";
-import { releaseAllFields } from "../volumes/claims/field-ownership.ts";
 import {
   formatClaimRef,
   listForeignVolumes,
@@ -73,15 +72,10 @@ export async function saveVolumesBeforeWipe(
 type RestoreRun = StoreRun & Pick<RestoringRun, "report" | "timeout" | "snapshot">;
 
 /**
- * Creates the saved volumes in a new cluster, each reserved for its claim, and leaves their fields to the application's
- * tools, like those of the claims and namespaces from earlier runs. Has to run before anything creates or applies claims.
+ * Creates the saved volumes in a new cluster, each reserved for its claim. Has to run before anything creates or applies
+ * claims, and before `runMigrations`, which leaves their fields to the application's tools.
  */
 export async function restoreExternalVolumes(run: RestoreRun, api: KubernetesApi): Promise<void> {
-  await createSaved(run, api);
-  await releaseAllFields({ ...run, api });
-}
-
-async function createSaved(run: RestoreRun, api: KubernetesApi): Promise<void> {
   const { report, signal } = run;
   const { cluster, volumes } = await readSavedVolumes(run);
   if (run.snapshot !== undefined) await withApiRetry(run, () => deleteCsiAttachments(api, signal));

@@ -102,6 +102,17 @@ export async function readClusterCertificate(
   return { host, directory, chain: found.chain, key: new Secret(found.key) };
 }
 
+/** The ACME directory of the site's certificate, if castle's former controller has ordered it. That recorded no issuer. */
+export async function findFormerDirectory(
+  api: Api,
+  { name }: SiteHost,
+  signal?: AbortSignal,
+): Promise<string | undefined> {
+  const secret = await tryFind(api, Secrets, { ...locateSecret(name), signal });
+  const { annotations = {} } = parseTlsSecret(secret) ?? {};
+  return ISSUER_ANNOTATION in annotations ? undefined : annotations[DIRECTORY_ANNOTATION];
+}
+
 /**
  * Lets cert-manager adopt the certificates that castle's former ACME controller ordered in this cluster. Otherwise it
  * would order all of them again.
@@ -113,11 +124,9 @@ export async function adoptClusterCertificates(
   signal?: AbortSignal,
 ): Promise<void> {
   await Promise.all(
-    sites.map(async ({ name }) => {
-      const place = locateSecret(name);
-      const { annotations = {} } = parseTlsSecret(await tryFind(api, Secrets, { ...place, signal })) ?? {};
-      if (annotations[DIRECTORY_ANNOTATION] !== issuer.directory || ISSUER_ANNOTATION in annotations) return;
-      const path = `${objectPath(Secrets, place)}?fieldManager=castle`;
+    sites.map(async (site) => {
+      if ((await findFormerDirectory(api, site, signal)) !== issuer.directory) return;
+      const path = `${objectPath(Secrets, locateSecret(site.name))}?fieldManager=castle`;
       const body = { metadata: { annotations: issuerAnnotations(issuer.name), labels: CERTIFICATE_LABELS } };
       await api.call(mergePatch(path, body, signal));
     }),

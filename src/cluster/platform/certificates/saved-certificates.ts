@@ -17,7 +17,6 @@ import {
   type SiteHost,
   readClusterCertificate,
   createTlsSecret,
-  adoptClusterCertificates,
 } from "./certificate.ts";
 import {
   readWorkloadCertificates,
@@ -138,7 +137,6 @@ export async function restoreSavedCertificates(
   const issuer = siteIssuer(castle, acme);
   if (issuer === undefined) return { restored: [], acme };
   const { name, directory } = issuer;
-  await adoptClusterCertificates(api, sites, issuer, signal);
   const context = { api, store, sites, issuer: name, now: now(), signal };
   const { ca } = siteTrust(castle, acme?.roots);
   const restored = await restoreCertificates({ ...context, roots: ca, directory });

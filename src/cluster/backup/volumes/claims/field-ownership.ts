@@ -77,19 +77,28 @@ export async function releaseFields(
   }
 }
 
-/** The same for all objects that an interrupted run or an earlier release has created. A failure is only a warning. */
+/** The applications' objects whose fields are still castle's, because an interrupted run or 0.5.0 has created them. */
+async function* listOwned(api: Api, signal: AbortSignal): AsyncGenerator<readonly [ResourceKind, ObjectKey]> {
+  for (const kind of [Namespaces, PersistentVolumes, PersistentVolumeClaims]) {
+    for (const object of await list(api, { ...kind, shape: ownedShape }, { signal })) {
+      const { metadata, spec } = object;
+      const isCastles =
+        kind === Namespaces
+          ? metadata.name === STORAGE_NAMESPACE
+          : spec.storageClassName === STORAGE_CLASS && spec.local !== undefined;
+      if (!isCastles && findCreation(object) !== -1) yield [kind, metadata];
+    }
+  }
+}
+
+export async function ownsFields(api: Api, signal: AbortSignal): Promise<boolean> {
+  return (await listOwned(api, signal).next()).done !== true;
+}
+
+/** `releaseFields` for all such objects. A failure is only a warning. */
 export async function releaseAllFields({ api, report, signal }: VolumeAccess): Promise<void> {
   try {
-    for (const kind of [Namespaces, PersistentVolumes, PersistentVolumeClaims]) {
-      for (const object of await list(api, { ...kind, shape: ownedShape }, { signal })) {
-        const { metadata, spec } = object;
-        const isCastles =
-          kind === Namespaces
-            ? metadata.name === STORAGE_NAMESPACE
-            : spec.storageClassName === STORAGE_CLASS && spec.local !== undefined;
-        if (!isCastles && findCreation(object) !== -1) await releaseFields(api, kind, metadata, signal);
-      }
-    }
+    for await (const [kind, key] of listOwned(api, signal)) await releaseFields(api, kind, key, signal);
   } catch (error) {
     if (!isFailure(error)) throw error;
     report({
