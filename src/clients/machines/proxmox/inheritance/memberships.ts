@@ -45,12 +45,14 @@ export function toJobId(id: string): string {
   return /^[a-z][-\w]+$/i.test(id) ? id : `backup-${id.replaceAll(/[^-\w]/g, "-")}`;
 }
 
+function identify(one: Membership): string {
+  return formatMembership(one.kind === "backup" ? { ...one, name: toJobId(one.name) } : one);
+}
+
 export function listMissing(
   wanted: readonly Membership[],
   present: readonly Membership[],
 ): readonly Membership[] {
-  const identify = (one: Membership) =>
-    formatMembership(one.kind === "backup" ? { ...one, name: toJobId(one.name) } : one);
   const unmatched = present.map(identify);
   return wanted.filter((membership) => {
     // A rule may occur twice.
