@@ -254,7 +254,7 @@ describe.skipIf(!canRunLab)("an outdated checkout, or a node that is away", () =
   });
 
   it("keeps the volume of a configured node that has not registered", async () => {
-    expect(await recover({ castle: { nodes } })).toHaveLength(1);
+    expect(await recover({ castle: { nodes, backup: {} } })).toHaveLength(1);
     expect((await get(server.api, PersistentVolumeClaims, { ...key, signal })).spec.volumeName).toBe("notes");
   });
 

@@ -63,11 +63,13 @@ describe("Infisical, through its official SDK and a test server,", () => {
     }
   });
 
-  it("warns when it stores an encoded value, which 0.5.0 would use as it is", async () => {
+  it("warns when it stores an encoded value, which other programs would use as it is", async () => {
     const events: unknown[] = [];
     for (const value of ["plain", "hunter2 ", "hunter2 "])
       await store({ report: (one) => events.push(one) }).put({ "value-A": new Secret(value) });
-    expect(events).toMatchObject([{ type: "warning", message: expect.stringMatching(/value-A .*0\.5\.0/) }]);
+    expect(events).toMatchObject([
+      { type: "warning", message: expect.stringMatching(/value-A is stored encoded/) },
+    ]);
     expect(JSON.stringify(events)).not.toContain("hunter");
   });
 

@@ -15,7 +15,7 @@ it.each([
 const LAB_ONLY = [
   /^(?:features\/)?lab\//,
   /^cli\/(?:commands|documents)\/lab\b/,
-  /^(?:cluster\/context\/lab|features\/rotate\/flux\/git|features\/up\/render)\.ts/,
+  /^(?:cluster\/hypervisor\/lab|features\/rotate\/flux\/git|features\/up\/render)\.ts/,
   /\/(?:console-hint|missing-workloads|watch-consoles|app\.run|down\.run|rules\/image-pull)\.ts/,
 ];
 

@@ -11,6 +11,7 @@ import { openBackup } from "./archive.ts";
 import { completeBackups } from "./complete-backups.ts";
 import { originFileName } from "../../../formats/backup/file-name.ts";
 import { isSelectable } from "./origin.ts";
+import { mergeCopies, type StoredCopy } from "./copies.ts";
 import { planRetention } from "./retention.ts";
 import { createFolderStorage } from "../../../clients/storage/folder.ts";
 import { readBackups, type StoredBackup } from "./stored-backups.ts";
@@ -85,6 +86,9 @@ it("with three clusters on one location, the last copy of any data is never dele
     );
     const lost: unknown[] = [];
     let backups: (StoredBackup & { readonly writer: object; readonly writes: readonly number[] })[] = [];
+    // The snapshots that have a record in NAME.kept, and the writes of every snapshot.
+    let records: readonly StoredCopy[] = [];
+    const content = new Map<string, readonly number[]>();
     for (const [time, [action, writer, choice]] of actions.entries()) {
       const disk = disks.get(writer) ?? createDisk("");
       const chosen = backups[choice % backups.length];
@@ -112,16 +116,21 @@ it("with three clusters on one location, the last copy of any data is never dele
           writer,
           writes: [...disk.writes.add(time)],
         });
-        const { removed } = planRetention(backups, {
-          writer,
-          retention: { count },
-          now: new Date(time * DAY_MS),
-        });
+        content.set(name, [...disk.writes]);
+        const run = { writer, retention: { count }, now: new Date(time * DAY_MS) };
+        const plan = planRetention(backups, run, mergeCopies(backups, records));
+        const { removed, expired } = plan;
+        const replaced = [...plan.records, ...plan.dropped].map(({ snapshot }) => snapshot);
+        records = [...records.filter(({ snapshot }) => !replaced.includes(snapshot)), ...plan.records];
         const deleted = backups.filter((one) => removed.includes(one.name));
         backups = backups.filter((one) => !deleted.includes(one));
-        const kept = new Set(backups.filter((one) => one.writer === writer).flatMap(({ writes }) => writes));
+        const kept = new Set([
+          ...backups.filter((one) => one.writer === writer).flatMap(({ writes }) => writes),
+          ...plan.records.flatMap(({ snapshot }) => content.get(snapshot) ?? []),
+        ]);
         lost.push(
           ...deleted.filter((one) => one.writer !== writer || one.writes.some((write) => !kept.has(write))),
+          ...expired.filter((snapshot) => content.get(snapshot)?.some((write) => !kept.has(write))),
         );
       }
     }

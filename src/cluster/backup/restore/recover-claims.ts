@@ -40,7 +40,7 @@ export async function recoverClaims(
   const holds = await withApiRetry(run, async () => {
     await releaseHolds(api, await listBackupHolds(api, signal), signal);
     const found = await listRecoveries(api, signal);
-    // The holds may be from an earlier release of castle.
+    // An interrupted run may have left the pause ended although holds remain, or on although none does.
     await (found.length > 0 ? pauseRemediation : resumeRemediation)(api, signal);
     await allowPruning({ api, signal }).catch(ignoreFailure);
     return found;
