@@ -1,5 +1,5 @@
 import { readFile } from "node:fs/promises";
-import { join, relative, resolve } from "node:path";
+import { relative, resolve } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { homeOf } from "../../formats/home/paths.ts";
 import type { Castle, UserPatch } from "../../spec/castle.ts";
@@ -41,7 +41,7 @@ export async function assertConfigsValid(context: CastleContext): Promise<void> 
   const { castle, folder } = context;
   assertUnlocked(castle);
   assertNoMistakes(context);
-  const record = join(homeOf(folder, castle.name).folder, "validated");
+  const record = homeOf(folder, castle.name).validated;
   const configs = listDistinctConfigs(castle, predictEnvironment(castle));
   const values = findCilium(castle)?.values ?? [];
   const digest = sha256(

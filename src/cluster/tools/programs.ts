@@ -1,4 +1,3 @@
-import { join } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import { locateTerraform, type TerraformProgram } from "../../clients/machines/terraform-program.ts";
@@ -89,7 +88,7 @@ export async function writeTerraformConfig(
   const { castle } = context;
   if (!needsProviderPart(context, castle)) return undefined;
   const mirror = await provideProgram(context, "proxmox-provider-mirror", openCastleParts(context, castle));
-  const file = join(home.folder, "terraform.rc");
+  const file = home.terraformConfig;
   const quoted = JSON.stringify(mirror);
   await writeFileAtomic(
     file,

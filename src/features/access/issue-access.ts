@@ -74,7 +74,7 @@ export async function issueAccess(
     ? localKubeconfig(run, onLan)
     : localTalosconfig(run.castle, run.infrastructure, onLan));
   await (request.file === "kubeconfig" ? grantRole(run, request.role, local) : tryTalos(run, credentials));
-  const folder = join(run.home.folder, "issued");
+  const folder = run.home.issued;
   const path = join(folder, `${user}-${role}-${expires.toISOString().replaceAll(/[-:]|\.\d+/g, "")}.${file}`);
   const content = lan ? onLan : local;
   await mkdir(folder, { recursive: true, mode: 0o700 });

@@ -27,7 +27,7 @@ export async function openWatchers(
   return castles.map((one) => {
     const { castle, folder, path } = one;
     const sources = openDashboardSources(one);
-    const history = new History(join(homeOf(folder, castle.name).folder, "dashboard.json"), now);
+    const history = new History(homeOf(folder, castle.name).dashboard, now);
     const isDefault = path === resolve(cwd, defaultFile);
     return new DashboardWatcher(castle, { sources, history, now, ...(isDefault ? {} : { file: path }) });
   });

@@ -26,5 +26,9 @@ export function parseBackupTag(tag: string): BackupTag | undefined {
     : { backup: tag.slice(prefix.length), isFormer: prefix === FORMER_TAG };
 }
 
+export function rereadFile(castle: string): string {
+  return `${repositoryFolder(castle)}/reread.json`;
+}
+
 /** The last part that was intact, and the day (UTC) on which it was read. */
 export const rereadShape = z.object({ part: z.int().min(1), day: z.string() });

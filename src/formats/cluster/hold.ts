@@ -1,5 +1,14 @@
 import { z } from "zod";
+import { sha256 } from "../../support/sha256.ts";
 import { savedClaimShape, savedPodShape } from "../backup/contents.ts";
+
+/** Begins the name of a hold that has a `Recovery`. */
+export const RECOVERY_PREFIX = "castle-recovery-";
+
+/** The name of a hold's admission policy and its binding. @param claim as namespace/name */
+export function nameHold(claim: string, hasRecovery: boolean): string {
+  return `${hasRecovery ? RECOVERY_PREFIX : "castle-hold-"}${sha256(claim).slice(0, 16)}`;
+}
 
 export const savedStateShape = z.object({
   /** A path or an address. */

@@ -13,6 +13,19 @@ export interface CastleHome {
   /** castle's copy of the GitOps repository, and the images that it makes. */
   readonly gitops: string;
   readonly images: string;
+  /** Another copy of that repository, for commands that only read and take no lock. */
+  readonly gitopsSeen: string;
+  /** The copy of the repository that has the lock. */
+  readonly operatorsLock: string;
+  /** The hash of the machine configurations that talosctl last accepted. */
+  readonly validated: string;
+  readonly terraformConfig: string;
+  /** The credentials that castle has issued for other people. */
+  readonly issued: string;
+  /** The samples of the dashboard's charts. */
+  readonly dashboard: string;
+  /** The certificate of a rehearsal's webhook. */
+  readonly webhook: string;
   readonly kubeconfig: string;
   readonly talosconfig: string;
   readonly lock: string;
@@ -42,6 +55,13 @@ export function homeOf(specFolder: string, name: string): CastleHome {
     talos: join(folder, "talos"),
     gitops: join(folder, "gitops"),
     images: join(folder, "images"),
+    gitopsSeen: join(folder, "gitops-seen"),
+    operatorsLock: join(folder, "operators-lock"),
+    validated: join(folder, "validated"),
+    terraformConfig: join(folder, "terraform.rc"),
+    issued: join(folder, "issued"),
+    dashboard: join(folder, "dashboard.json"),
+    webhook: join(folder, "webhook"),
     kubeconfig: join(folder, "kubeconfig"),
     talosconfig: join(folder, "talosconfig"),
     lock: join(folder, "lock"),

@@ -38,7 +38,16 @@ export const PENDING_TAG = "castle.pending.";
 /** Followed by the slots of adopted disks in the order of `disks`, as in castle.disks.virtio1.scsi2. */
 export const SLOTS_TAG = "castle.disks.";
 
+/** @param device its MAC, or its ID on the host, as in castle.net1.bc2411000001 */
+export function nameDeviceTag(slot: string, device: string): string {
+  return `castle.${slot}.${device.replaceAll(":", "").toLowerCase()}`;
+}
+
+/** Matches the tags of `nameDeviceTag`, and captures the slot. */
 export const DEVICE_TAG = /^castle\.((?:net|hostpci|usb)\d+)\./;
+
+/** On the machine that shows whether a successor can be created. */
+export const TRIAL_TAG = "castle.trial";
 
 /** Makes a lab run the machine in QEMU. It is set only when the machine is created. */
 export const QEMU_TAG = "castle.qemu";

@@ -3,7 +3,7 @@ import { findCard, formatParts, parseParts } from "./option-parts.ts";
 import { parseTags } from "./ownership.ts";
 import type { MachineOptions } from "./proxmox-client.ts";
 import type { Setting } from "./setting.ts";
-import { DEVICE_TAG } from "../../../formats/proxmox/tags.ts";
+import { DEVICE_TAG, nameDeviceTag } from "../../../formats/proxmox/tags.ts";
 
 interface DeviceKind {
   readonly attribute: string;
@@ -130,7 +130,7 @@ function identify(option = ""): string {
 
 /** For example castle.hostpci0.igpu. */
 export function formatDeviceTag(slot: string, option: string | undefined): string {
-  return `castle.${slot}.${identify(option).replaceAll(":", "").toLowerCase()}`;
+  return nameDeviceTag(slot, identify(option));
 }
 
 function listSlots(prefix: string, count: number): readonly string[] {

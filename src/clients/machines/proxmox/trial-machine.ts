@@ -11,7 +11,7 @@ import { planOptions } from "./inheritance/new-options.ts";
 import { defineFurtherOptions, listStatedTags } from "./machine-settings.ts";
 import { readOptionAccess } from "./option-faults.ts";
 import { joinTags } from "./ownership.ts";
-import { ownershipTag } from "../../../formats/proxmox/tags.ts";
+import { ownershipTag, TRIAL_TAG } from "../../../formats/proxmox/tags.ts";
 import { assertNoFaults } from "./preflight.ts";
 import { holdsAny } from "./privileges.ts";
 import type { MachineOptions, ProxmoxQuery } from "./proxmox-client.ts";
@@ -116,7 +116,7 @@ async function tryNode(
 
   // The refusal of a tag that nobody uses shows that tags are limited, even to a token without Sys.Audit.
   const access = await readOptionAccess(client, connection, signal);
-  await write({ tags: "castle.trial" }).catch((error: unknown) => {
+  await write({ tags: TRIAL_TAG }).catch((error: unknown) => {
     if (!isRefusal(error)) throw error;
     assertNoFaults(checkTags(query, access, succession, true));
   });

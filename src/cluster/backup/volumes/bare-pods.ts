@@ -4,7 +4,7 @@ import { createObject } from "../../../clients/kubernetes/model/write.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
 import { savedPodShape } from "../../../formats/backup/contents.ts";
 import { TEMPORARY_LABEL } from "../../../formats/kubernetes-keys.ts";
-import type { Recovery } from "../../../formats/cluster/hold.ts";
+import { type Recovery, RECOVERY_PREFIX } from "../../../formats/cluster/hold.ts";
 import type { RecoveryHold } from "./holds.ts";
 import type { VolumeAccess } from "./stop-workloads.ts";
 
@@ -39,7 +39,7 @@ export async function createBarePods(
     await createObject(api, Pods, pod, signal).catch((error: unknown) => {
       // If the hold of another claim still refuses the pod, it is created when that hold is released.
       if (!isFailure(error) || error.code !== "kubernetes/rejected") throw error;
-      if (!error.message.includes("castle-recovery-")) report({ type: "warning", message: error.message });
+      if (!error.message.includes(RECOVERY_PREFIX)) report({ type: "warning", message: error.message });
     });
   }
 }

@@ -13,7 +13,6 @@ import { createObject, patchObject } from "../../../clients/kubernetes/model/wri
 import { interruptible } from "../../../support/interruptible.ts";
 import { parseJson } from "../../../support/json.ts";
 import { poll } from "../../../support/poll.ts";
-import { sha256 } from "../../../support/sha256.ts";
 import { nameSaved, readDefinitions } from "./claims/definitions.ts";
 import { wakeControllers } from "../../volumes/consumers.ts";
 import {
@@ -31,7 +30,7 @@ import {
   DELETABLE_ANNOTATION,
   TEMPORARY_LABEL,
 } from "../../../formats/kubernetes-keys.ts";
-import { recoveryShape, type Recovery } from "../../../formats/cluster/hold.ts";
+import { recoveryShape, type Recovery, nameHold, RECOVERY_PREFIX } from "../../../formats/cluster/hold.ts";
 
 /**
  * An admission policy that refuses new pods for a claim. Unlike scaling to zero, it holds against Flux, operators and
@@ -63,7 +62,7 @@ export async function listHolds(api: KubernetesApi, signal: AbortSignal): Promis
   for (const { name, annotations } of policies.map(({ metadata }) => metadata)) {
     const claim = parseClaim(annotations[HOLD_CLAIM_ANNOTATION] ?? "");
     if (claim === undefined) continue;
-    const recovery = name.startsWith("castle-recovery-")
+    const recovery = name.startsWith(RECOVERY_PREFIX)
       ? (recoveryShape.safeParse(parseJson(annotations[HOLD_RECOVERY_ANNOTATION] ?? "")).data ??
         (await reconstructRecovery(api, claim, signal)))
       : undefined;
@@ -172,7 +171,7 @@ async function isRestoring(api: KubernetesApi, signal: AbortSignal): Promise<boo
 }
 
 function holdName({ claim, recovery }: Hold): string {
-  return `castle-${recovery === undefined ? "hold" : "recovery"}-${sha256(formatClaim(claim)).slice(0, 16)}`;
+  return nameHold(formatClaim(claim), recovery !== undefined);
 }
 
 function buildRule(operation: string, ...resources: string[]) {

@@ -3,7 +3,7 @@ import { type Report, runStep } from "../../../support/journal/step.ts";
 import { parseJson } from "../../../support/json.ts";
 import { type RepositorySession, runLocking } from "./repository-upkeep.ts";
 import { isInitialized } from "./repository.ts";
-import { rereadShape, repositoryFolder } from "../../../formats/backup/repository.ts";
+import { rereadShape, rereadFile } from "../../../formats/backup/repository.ts";
 
 const PARTS = 30;
 
@@ -18,7 +18,7 @@ export async function rereadData(
   { report, now }: { readonly report: Report; readonly now: () => Date },
 ): Promise<void> {
   const { storage, castle } = session.repository;
-  const file = `${repositoryFolder(castle)}/reread.json`;
+  const file = rereadFile(castle);
   await runStep(report, { id: "reread-volumes", title: "Stored volume data reread" }, async () => {
     try {
       if (!(await isInitialized(session.repository))) return { detail: "no data is stored" };

@@ -1,6 +1,5 @@
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
-import { join } from "node:path";
 import { pid } from "node:process";
 import { isFailure } from "../../../support/errors/failure.ts";
 import type { LockBackend } from "../../../support/lock-backend.ts";
@@ -61,7 +60,7 @@ async function openBackends(
   if (url === undefined) return hypervisors;
   const endpoints = { repository: repositoryFromSpec(castle.gitops) };
   const { credentials } = await readGitAccess({ store, signal }, endpoints, { token: platform?.gitToken });
-  const folder = join(home.folder, "operators-lock");
+  const folder = home.operatorsLock;
   const git = await openGitBackend(castle.name, { url, folder, environment, credentials, signal });
   return [git, ...hypervisors];
 }

@@ -16,24 +16,10 @@ import {
 import { SITE_CERTIFICATE, siteNamespace } from "../../../manifests/platform/site-names.ts";
 import { tryCall } from "../../../support/try-call.ts";
 import { DIRECTORY_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
-
-const savedShape = z.object({
-  host: z.string(),
-  /** The address of the ACME directory that issued it. */
-  directory: z.string(),
-  /** PEM, leaf certificate first. */
-  chain: z.string(),
-  /** PEM. */
-  key: z.string(),
-  /**
-   * PEM of the authority's roots if they are not publicly known: a lab's authority is deleted with its lab, but a
-   * certificate may remain.
-   */
-  roots: z.string().optional(),
-});
+import { siteCertificateShape } from "../../../formats/secrets/site-certificate.ts";
 
 /** A host's certificate with its key, as stored in the cluster and in the secret store. */
-export type Certificate = Readonly<Omit<z.infer<typeof savedShape>, "key"> & { key: Secret }>;
+export type Certificate = Readonly<Omit<z.infer<typeof siteCertificateShape>, "key"> & { key: Secret }>;
 
 /** The format in the secret store. */
 export function serializeCertificate({ host, directory, chain, key, roots }: Certificate): Secret {
@@ -42,7 +28,7 @@ export function serializeCertificate({ host, directory, chain, key, roots }: Cer
 
 /** Undefined if castle did not save it. */
 export function parseSavedCertificate(saved: Secret): Certificate | undefined {
-  const found = savedShape.safeParse(parseJson(saved.reveal())).data;
+  const found = siteCertificateShape.safeParse(parseJson(saved.reveal())).data;
   return found === undefined ? undefined : { ...found, key: new Secret(found.key) };
 }
 

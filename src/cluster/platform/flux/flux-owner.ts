@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { normalizeAddress } from "../../../clients/git/address.ts";
 import { flux } from "../../../manifests/platform/flux.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
@@ -19,8 +20,7 @@ import { readFiles } from "./kept-controllers.ts";
 import type { RunningFlux } from "./running-flux.ts";
 import { type DeclaredFlux, findDeclaredFlux, normalizeFolder } from "./declared-flux.ts";
 import type { Repository } from "../../../clients/git/repository.ts";
-import { isDeepStrictEqual } from "node:util";
-import { z } from "zod";
+import { keptFluxShape } from "../../../formats/cluster/kept-flux.ts";
 
 /** Who installs and updates Flux. With "takeover", castle replaces an installation that nothing else maintains. */
 export type FluxOwner =
@@ -54,8 +54,6 @@ export interface FluxFacts {
 const OLDEST_KEPT = 7;
 const OLDEST_REPLACED = 8;
 
-const recordShape = z.object({ trees: z.array(z.string()), root: z.string().optional() });
-
 /** Reads the repository, and does not change it. @throws CastleError gitops/foreign-flux */
 export async function findFluxOwner(
   castle: Castle,
@@ -78,7 +76,7 @@ export async function findFluxOwner(
     paths: entries.map(({ path }) => path),
     running,
     declared,
-    recorded: recordShape.safeParse(parseJson(generated.get(record) ?? "")).data,
+    recorded: keptFluxShape.safeParse(parseJson(generated.get(record) ?? "")).data,
     isTreeApplied: generated.get(applied)?.includes(`./${declared?.tree}\n`) === true,
   });
 }

@@ -1,4 +1,3 @@
-import { join } from "node:path";
 import type { YamlFile } from "../../../clients/git/edit/image-edit.ts";
 import { isSameImage, splitReference } from "../../../clients/registry/image-name.ts";
 import { generatedFolder } from "../../../manifests/platform/flux-sync.ts";
@@ -30,7 +29,7 @@ export async function readGitTip(run: TipRun, environment: Environment): Promise
   if (gitops === undefined) throw new Error("expected gitops to be configured");
   const endpoints = await run.infrastructure.platform();
   const access = await readGitAccess(run, endpoints);
-  const ownCopy = { ...run, home: { ...home, gitops: join(home.folder, "gitops-seen") } };
+  const ownCopy = { ...run, home: { ...home, gitops: home.gitopsSeen } };
   const repository = await openRepository(ownCopy, environment, endpoints, access);
   const tip = await repository.fetchTip();
   const folder = `${generatedFolder(gitops)}/sites`;

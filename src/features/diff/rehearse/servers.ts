@@ -2,7 +2,6 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import { createServer as createTlsServer } from "node:https";
-import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { serverCertificate } from "../../../lab/hypervisor/certificate.ts";
 import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
@@ -24,10 +23,7 @@ export async function withTwinServers<T>(
 ): Promise<T> {
   const prefix = `/${randomUUID()}`;
   const archives = new Map<string, Buffer>();
-  const { key, certificate } = await serverCertificate(
-    join(home.folder, "webhook"),
-    `IP:${castle.network.gateway}`,
-  );
+  const { key, certificate } = await serverCertificate(home.webhook, `IP:${castle.network.gateway}`);
   const files = createServer(({ url = "" }, response) => {
     response.writeHead(archives.has(url) ? 200 : 404).end(archives.get(url));
   });
