@@ -3,6 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
 import { serveOnLoopback } from "../../test/fixtures/loopback-server.ts";
 import { downloadText } from "./download.ts";
+import { createLimiter } from "./limiter.ts";
 
 const LOOPBACK = [{ address: "127.0.0.1", family: 4 }];
 
@@ -25,9 +26,11 @@ async function serve(host: string): Promise<string> {
 
 test("a request succeeds although the resolver first waits for a name server that is down", async () => {
   const url = await serve("slow.test");
-  answerLookups(() => delay(6_500, LOOPBACK));
-  const texts = await Promise.all([1, 2, 3].map(() => downloadText(url, { env: {} })));
-  expect(texts).toEqual(["here", "here", "here"]);
+  // Node.js runs only two lookups at a time.
+  const limit = createLimiter(2);
+  answerLookups(() => limit(() => delay(6_500, LOOPBACK)));
+  const texts = await Promise.all(Array.from({ length: 16 }, () => downloadText(url, { env: {} })));
+  expect(texts).toEqual(Array.from({ length: 16 }, () => "here"));
 }, 20_000);
 
 test("a failed lookup is reported, and repeated by the next request", async () => {

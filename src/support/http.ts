@@ -1,4 +1,5 @@
 import type { Dispatcher } from "undici";
+import { sharedLookup } from "./http-lookup.ts";
 import { interruptible } from "./interruptible.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -22,7 +23,7 @@ export const LONG_CONNECT_TIMEOUT_MS = 30_000;
 /** The time without data after which a connected server counts as dead. */
 const IDLE_TIMEOUT_MS = 30_000;
 /** By default Node gives up on an address after 250 ms, which is less than a round trip on some links. */
-const CONNECT = { autoSelectFamilyAttemptTimeout: 1_000 };
+const CONNECT = { autoSelectFamilyAttemptTimeout: 1_000, lookup: sharedLookup };
 const LOOPBACK = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/;
 
 const dispatchers = new Map<string, Dispatcher>();
