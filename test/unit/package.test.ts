@@ -99,7 +99,7 @@ test("the package has the license of each library in its bundles", () => {
   expect(names).toContain("zod");
   // Only the dashboard has Preact.
   expect([...new Set(names), "preact"].filter((name) => !text.includes(`\n${name} `))).toEqual([]);
-  for (const file of ["preact/LICENSE", "es-toolkit/NOTICE"])
+  for (const file of ["preact/LICENSE", "es-toolkit/NOTICE", "undici/lib/web/fetch/LICENSE"])
     expect(text).toContain(readFileSync(join(ROOT, "node_modules", file), "utf8").trim());
   expect(text).not.toContain("\nvitest ");
 });
