@@ -10,7 +10,3 @@ export type RuleFinding = Infer<typeof ruleFinding>;
 export function criticalFinding(object: string, message: string, fix: string): Finding {
   return { severity: "critical", object, message, fix };
 }
-
-export function warningFinding(object: string, message: string, fix: string): Finding {
-  return { severity: "warning", object, message, fix };
-}

@@ -120,8 +120,8 @@ it("with three clusters on one location, the last copy of any data is never dele
         const run = { writer, retention: { count }, now: new Date(time * DAY_MS) };
         const plan = planRetention(backups, run, mergeCopies(backups, records));
         const { removed, expired } = plan;
-        const replaced = [...plan.records, ...plan.dropped].map(({ snapshot }) => snapshot);
-        records = [...records.filter(({ snapshot }) => !replaced.includes(snapshot)), ...plan.records];
+        const replaced = new Set([...plan.records, ...plan.dropped].map(({ snapshot }) => snapshot));
+        records = [...records.filter(({ snapshot }) => !replaced.has(snapshot)), ...plan.records];
         const deleted = backups.filter((one) => removed.includes(one.name));
         backups = backups.filter((one) => !deleted.includes(one));
         const kept = new Set([

@@ -65,12 +65,13 @@ export async function restoreAllVolumes(
   const written = plan.filter(({ action }) => action !== "kept");
   const replaced = plan.filter(({ action }) => action === "replaced").map(({ claim }) => claim);
   // A run that was killed between its two renames has left a volume's only data in `replaced`.
-  await Promise.all(
-    disks.map(async ({ node }) => {
-      for (const restore of kept.filter((one) => one.node === node))
-        await reinstateReplaced(api, restore, signal);
-    }),
-  );
+  const reinstating = disks.map(async ({ node }) => {
+    for (const restore of kept.filter((one) => one.node === node))
+      await reinstateReplaced(api, restore, signal);
+  });
+  // No node may still be working when an error releases the cluster's lock.
+  await Promise.allSettled(reinstating);
+  await Promise.all(reinstating);
   await runRestoreSequence(session, {
     targets: written.map((restore) => createDiskTarget(session, restore, restore.action === "restored")),
     hold: (work) => withWorkloadsStopped(session, { claims: replaced, command }, work),
