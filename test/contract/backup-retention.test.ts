@@ -6,6 +6,7 @@ import { documents } from "../../src/cli/documents.ts";
 import * as secretStore from "../../src/cluster/secrets/secret-store.ts";
 import { loadCastle } from "../../src/cluster/config/spec-file.ts";
 import { createCopyReader } from "../../src/cluster/backup/restore/backup-copies.ts";
+import { originFileName, volumesFileName } from "../../src/formats/backup/file-name.ts";
 import { run } from "../../src/support/run.ts";
 import { listIds, resticEnvironment } from "../../src/cluster/backup/volumes/repository.ts";
 import { recordHost } from "../../src/cluster/backup/volumes/restic-locks.ts";
@@ -80,6 +81,17 @@ describe("retention", { timeout: 180_000 }, () => {
     await fill("photos", 19);
     const back = await backUp();
     expect([back.losses, await listSnapshots()]).toEqual([[], [snapshotOf(back)]]);
+  });
+
+  it("lists that snapshot after a prune of backups that have no sidecars", async () => {
+    await fill("photos", 20);
+    const full = await backUp({});
+    await fill("photos", 0);
+    const last = await backUp({});
+    for (const { name } of [full, last])
+      for (const file of [originFileName(name), volumesFileName(name)]) await repository.storage.remove(file);
+    await succeed("backup prune --keep 1");
+    expect(await list()).toMatchObject({ backups: [{}], kept: [{ snapshot: snapshotOf(full) }] });
   });
 
   it("reports no loss after the owner has restored an older snapshot, or released a recent one", async () => {

@@ -7,6 +7,7 @@ import { resolveSafeRetention } from "../../cluster/backup/schedule/outdated.ts"
 import { SCHEDULE_FORMAT } from "../../formats/backup/schedule.ts";
 import { saveProtection } from "../../cluster/backup/take/protection.ts";
 import type { StepEvent } from "../../support/journal/step.ts";
+import { Secret } from "../../support/secret.ts";
 import { setPinned } from "./pin-backup.ts";
 import { pruneBackups } from "./prune-backups.ts";
 
@@ -48,6 +49,18 @@ it("prune refuses while the schedule of 0.5.0 would delete a snapshot without it
   expect(await readPins()).toHaveLength(2);
   await saveProtection(store, { ...schedule, format: SCHEDULE_FORMAT });
   expect((await prune()).plan).toMatchObject({ removed: [full], kept: [{ backup: full }], expired: [] });
+});
+
+it("prune refuses for a schedule of which the store has only the key, as 4bc0a5a5 left it", async () => {
+  const { context, store, addBackup } = await openCheckout("backup: { keep: 1 }");
+  await addBackup(1, { claims: { "home/photos": 20 } });
+  const access = { endpoint: "https://s3.example", region: "eu", accessKey: "a", secretKey: "b" };
+  await store.put({ "backup-credentials": new Secret(JSON.stringify(access)) });
+  const prune = () => pruneBackups(context, { yes: true, dryRun: true }, async () => {});
+  await expect(prune()).rejects.toMatchObject(REFUSAL);
+  // `castle up` removes a schedule that castle.yaml no longer has.
+  await saveProtection(store);
+  await expect(prune()).resolves.toBeDefined();
 });
 
 it("prune works with the schedule of 0.6.0, if no backup is older than that release", async () => {

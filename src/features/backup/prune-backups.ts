@@ -156,6 +156,8 @@ async function planPrune(context: CastleContext, options: PruneOptions) {
   /** @returns the number of snapshots that were deleted */
   const apply = async (): Promise<number> => {
     const restic = repository && (await findRestic(context));
+    // A kept snapshot is listed only next to a backup whose origin can be read without a key.
+    if (identity !== undefined) await completeBackups(storage, stored, { identity, saves: true });
     await applyRetention(run, plan, deleted);
     // The snapshots of former hosts stay, because their cluster may still need them.
     await endWaiting(

@@ -22,7 +22,8 @@ const HINT = "update the schedule: castle up";
 
 async function hasOutdatedSchedule({ store, storage }: ScheduledPlace): Promise<boolean> {
   const outdated = await readOutdatedProtection(store);
-  return outdated?.place.replace(/\/+$/, "") === storage.description;
+  if (outdated === undefined) return false;
+  return outdated.place === undefined || outdated.place.replace(/\/+$/, "") === storage.description;
 }
 
 /**

@@ -18,6 +18,7 @@ import {
   type Protection,
 } from "../../../formats/backup/schedule.ts";
 import type { ScheduleAccess } from "../../../formats/secrets/backup-access.ts";
+import { readStoredAccess } from "../location/access.ts";
 import { SCHEDULE_NAME } from "../schedule/status.ts";
 import { readIntactRecord, readReplaceableRecord } from "../../../clients/secrets/record.ts";
 
@@ -42,12 +43,17 @@ export function readSavedProtection(store: Pick<SecretStore, "get">): Promise<Pr
   return readIntactRecord(store, "backup-settings", protectionShape);
 }
 
-/** The settings of a schedule that an earlier version of castle has installed, according to the store. */
+/** `place` is undefined if the store does not record it. */
+export type OutdatedSchedule = Partial<Pick<Protection, "place" | "format">>;
+
+/** The schedule that an earlier version of castle has installed, according to the store. */
 export async function readOutdatedProtection(
   store: Pick<SecretStore, "get">,
-): Promise<Protection | undefined> {
+): Promise<OutdatedSchedule | undefined> {
   const saved = await readReplaceableRecord(store, "backup-settings", protectionShape);
-  return (saved?.format ?? 0) < SCHEDULE_FORMAT ? saved : undefined;
+  // A key without settings belongs to a schedule whose version and location are unknown.
+  if (saved === undefined) return (await readStoredAccess(store)) && {};
+  return (saved.format ?? 0) < SCHEDULE_FORMAT ? saved : undefined;
 }
 
 /** Secret stores do not support deletion, so a removed schedule is stored as empty values. */
