@@ -10,8 +10,8 @@ import type { HostContext } from "../../cluster/context/context.ts";
 import { loadCastle } from "../../cluster/config/spec-file.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { exists } from "../../support/exists.ts";
-import type { BackupStorage } from "../../clients/storage/storage.ts";
 import type { BackupVolumes } from "../../formats/backup/contents.ts";
+import type { BackupPlace } from "../../cluster/backup/files/rotated-secrets.ts";
 
 export interface BackupList {
   readonly castle: string;
@@ -73,17 +73,12 @@ export async function listBackups(
   };
 }
 
-export interface ListedLocation {
-  readonly castle: string;
-  readonly storage: BackupStorage;
-}
-
 /** With --from, castle.yaml may be missing: the cluster's name is then taken from the file names. */
 export async function openListing(
   context: HostContext,
   file: string,
   from: string | undefined,
-): Promise<ListedLocation> {
+): Promise<BackupPlace> {
   if (from === undefined || (await exists(resolve(context.cwd, file)))) {
     const castleContext = await loadCastle(context, file);
     return { castle: castleContext.castle.name, storage: openBackupStorage(castleContext, from) };

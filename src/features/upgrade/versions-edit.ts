@@ -7,12 +7,6 @@ import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { runForCastle, specChangedError, type SpecSource } from "../../cluster/node/spec-edit.ts";
 import { type Versions, withVersions } from "../../spec/versions.ts";
 
-export interface VersionsEdit {
-  readonly text: string;
-  readonly path: string;
-  readonly file: string;
-}
-
 /**
  * Writes the versions that run now into castle.yaml, and changes no other byte of it.
  * @returns the file as it is now
@@ -22,7 +16,7 @@ export async function writeVersions(
   source: SpecSource,
   versions: Partial<Versions>,
   { files }: Castle,
-): Promise<VersionsEdit> {
+): Promise<SpecSource> {
   const { path, file, text } = source;
   const edited = editVersions(text, file, versions, files);
   if (edited.text !== text) {
