@@ -151,7 +151,7 @@ export const releaseParts: readonly ReleasePart[] = [
   defineJourney("previous-release", ["take-over", "volumes", "lost-data"], {
     folders: [],
     sets: STORAGE,
-    releases: ["2604a265"],
+    releases: ["2604a265", "d7571582"],
   }),
 ];
 

@@ -23,6 +23,7 @@ const OUTDATED_IMAGES: Readonly<Record<Release, number>> = {
   "4bc0a5a5": 0,
   de5d05f8: 0,
   "2604a265": 0,
+  d7571582: 0,
 };
 
 const ANNOTATIONS = { plain: `\${GREETING}`, escaped: `$\${GREETING}` };
@@ -165,7 +166,7 @@ export function testMoveFrom(
     await expect.poll(listOutdatedImages, EVENTUALLY).toEqual([]);
   });
 
-  const hasValues = origin === "de5d05f8" || origin === "2604a265";
+  const hasValues = ["de5d05f8", "2604a265", "d7571582"].includes(origin);
 
   it("still has the placeholders of its patch as that release applied them", async () => {
     const applied = hasValues ? { plain: "hello", escaped: ANNOTATIONS.plain } : ANNOTATIONS;

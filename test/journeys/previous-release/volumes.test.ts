@@ -2,6 +2,6 @@ import { describe } from "vitest";
 import { canRunLab } from "../../fixtures/parts.ts";
 import { testVolumesFrom } from "../../long/released-volumes.ts";
 
-describe.skipIf(!canRunLab)("the volumes that 2604a265 has backed up", () => {
-  testVolumesFrom("2604a265", { notes: "castle", photos: "" }, 'backup: { volumes: { include: ["*/*"] } }\n');
+describe.skipIf(!canRunLab)("the volumes that d7571582 has backed up", () => {
+  testVolumesFrom("d7571582", { notes: "castle", photos: "" }, 'backup: { volumes: { include: ["*/*"] } }\n');
 });
