@@ -17,6 +17,7 @@ import { findExpired } from "../../src/cluster/backup/files/retention.ts";
 import { openStoredBackup } from "../../src/cluster/backup/files/rotated-secrets.ts";
 import { findLevel, readBackups } from "../../src/cluster/backup/files/stored-backups.ts";
 import { loadCastle } from "../../src/cluster/config/spec-file.ts";
+import { previousTexts, readLedger } from "../../src/cluster/infrastructure/ledger/ledger.ts";
 import { openSecretStore } from "../../src/cluster/secrets/secret-store.ts";
 import { parseSiteLock } from "../../src/formats/site-lock.ts";
 import { Secret } from "../../src/support/secret.ts";
@@ -168,6 +169,17 @@ describe("the backup", () => {
     ]);
     expect(listLosses(copies, backups[0]?.name)).toMatchObject([{ claim: "shop/photos" }]);
   });
+});
+
+it.each(RELEASES)("the ledger of %s has the addresses, and the interrupted operation", async (release) => {
+  const ledger = await readLedger({ ledger: locateReleased(release, "ledger.json") });
+  expect(ledger).toMatchObject({
+    vip: "192.168.1.210",
+    leases: [{ name: "fort-cp-1", vmid: 7211 }, { name: "fort-worker-1" }],
+    quarantine: [{ address: "192.168.1.212", since: "2026-04-02T00:00:00.000Z" }],
+    unfinished: { verb: "replace", node: "fort-worker-1" },
+  });
+  expect(previousTexts(ledger, "count: 1\n")).toEqual(["count: 2\n"]);
 });
 
 it.each(RELEASES)("castle.lock of %s is valid", async (release) => {
