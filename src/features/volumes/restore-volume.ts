@@ -9,6 +9,7 @@ import { type ClaimRequest, resolveClaimRequest } from "../../cluster/backup/res
 import { restoreClaim } from "../../cluster/backup/restore/restore-claim.ts";
 import { toRestoreEffect } from "../../cluster/backup/restore/restore-effects.ts";
 import { planOneRestore, restoreOneVolume } from "../../cluster/backup/restore/restore-volumes.ts";
+import { FOLDER_RESTORE_COMMAND } from "../../cluster/backup/volumes/holds.ts";
 import { listVolumes, type Overview } from "../../cluster/backup/volumes/overview.ts";
 import { parseHeldClaim } from "../../cluster/backup/restore/place-volumes.ts";
 import { findDatabase } from "../../cluster/backup/volumes/selection.ts";
@@ -178,7 +179,7 @@ function planFolder(
   assertHasStorage(castle);
   const restore = planOneRestore(overview, held);
   const { claim, node } = restore;
-  const command = `castle volumes restore ${held.claim} --from ${backup}`;
+  const command = `${FOLDER_RESTORE_COMMAND} ${held.claim} --from ${backup}`;
   const write: Method["write"] = async (access, run) => {
     const repository = await openVolumeRepository(run, held.repository.storage, held.repository.key);
     await restoreOneVolume(

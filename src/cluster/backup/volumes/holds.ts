@@ -50,6 +50,8 @@ export interface RecoveryHold extends Hold {
 
 /** The command of the holds that stop pods for a backup. */
 export const BACKUP_COMMAND = "castle backup";
+/** Begins the command of the hold that stops pods while one folder of a data disk is swapped. */
+export const FOLDER_RESTORE_COMMAND = "castle volumes restore";
 
 const PodTemplates = defineKind("v1", "PodTemplate", {});
 /** Each API server loads changed policies once a second, and only one of them is probed. */
