@@ -7,8 +7,8 @@ import { warnOfPopulated } from "../volumes/claims/data-sources.ts";
 import { nameSaved } from "../volumes/claims/definitions.ts";
 import type { Mounted } from "../volumes/claims/mounts.ts";
 import { rankByFolder } from "../volumes/claims/overlap.ts";
-import { FOLDER_RESTORE_COMMAND, listHolds, type RecoveryHold, releaseHolds } from "../volumes/holds.ts";
-import { type Claim, formatClaim } from "../../../manifests/platform/storage/layout.ts";
+import { type RecoveryHold, releaseHolds } from "../volumes/holds.ts";
+import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import { isSameClaim } from "../../volumes/names.ts";
 import type { VolumeRestore } from "./place-volumes.ts";
 import { findDatabase } from "../volumes/selection.ts";
@@ -49,24 +49,11 @@ export async function recoverGroup(
       fillOwner({ ...session, results, group, node: results[0]?.node ?? savedNode }, owned),
     );
 
-  await withApiRetry(session, () => releaseFolderHolds(session, claims));
   // Retried by itself: once a hold is released, its pods may write, so the data must not be restored again.
   await withApiRetry(session, () =>
     releaseHolds(session.api, holds, session.signal, () => createBarePods(session, holds)),
   );
   return results;
-}
-
-/**
- * A restore of a data disk's folder that was killed after its save has left two holds. The next run follows the save's
- * hold through the claim, and the other one would keep the pods stopped.
- */
-async function releaseFolderHolds({ api, signal }: RecoverySession, claims: readonly Claim[]): Promise<void> {
-  const left = (await listHolds(api, signal)).filter(
-    ({ claim, command }) =>
-      command.startsWith(FOLDER_RESTORE_COMMAND) && claims.some((one) => isSameClaim(one, claim)),
-  );
-  await releaseHolds(api, left, signal);
 }
 
 /** One list for each database and each other claim, outer folders first. */

@@ -10,7 +10,13 @@ import { CastleError } from "../../../support/errors/castle-error.ts";
 import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import { createBarePods } from "../volumes/bare-pods.ts";
 import { nameSaved } from "../volumes/claims/definitions.ts";
-import { listRecoveries, placeRecoveries, releaseHolds, toRecoveryHold } from "../volumes/holds.ts";
+import {
+  FOLDER_RESTORE_COMMAND,
+  listHolds,
+  placeRecoveries,
+  releaseHolds,
+  toRecoveryHold,
+} from "../volumes/holds.ts";
 import type { Recovery } from "../../../formats/cluster/hold.ts";
 import type { VolumeRestore } from "./place-volumes.ts";
 import type { ClaimRestore } from "./resolve-request.ts";
@@ -24,9 +30,10 @@ export async function restoreClaim(
   plan: ClaimRestore,
 ): Promise<VolumeRestore> {
   const { recovery, signal } = run;
-  const earlier = await listRecoveries(api, signal);
+  const earlier = await listHolds(api, signal);
   const findEarlier = ({ saved }: Recovery) =>
-    earlier.find(({ claim }) => isSameClaim(claim, saved.claim.metadata))?.recovery;
+    earlier.find((hold) => hold.recovery !== undefined && isSameClaim(hold.claim, saved.claim.metadata))
+      ?.recovery;
   // An overlapping claim that is waiting for its own data keeps waiting.
   const recoveries = plan.recoveries
     .filter((one) => one.snapshot !== undefined || findEarlier(one) === undefined)
@@ -35,6 +42,11 @@ export async function restoreClaim(
       return { ...one, pods, save, isSwapping };
     });
   const holds = recoveries.map(toRecoveryHold);
+  // A restore of a data disk's folder that was killed after its save has left two holds. This run takes over from both.
+  const superseded = earlier.filter(
+    ({ claim, command }) =>
+      command.startsWith(FOLDER_RESTORE_COMMAND) && holds.some((hold) => isSameClaim(hold.claim, claim)),
+  );
   const wasRunning = (one: Recovery) =>
     findEarlier(one) === undefined || run.stopped?.claims.includes(nameSaved(one.saved)) === true;
   let isUntouched = plan.replaced && recoveries.every(wasRunning);
@@ -51,6 +63,7 @@ export async function restoreClaim(
     onSwap,
   };
   const results = await placeRecoveries(api, recoveries, signal)
+    .then(() => releaseHolds(api, superseded, signal))
     .then(() => pods.during(() => recoverGroup(session, holds)))
     .catch(async (error: unknown) => {
       if (!isUntouched) throw isFailure(error) ? notRestoredError(holds, error) : error;
