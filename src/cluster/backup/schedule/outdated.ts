@@ -1,8 +1,8 @@
 import type { SecretStore } from "../../../clients/secrets/store.ts";
-import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { Report } from "../../../support/journal/step.ts";
 import { keepsAll, type Retention } from "../files/retention.ts";
+import type { BackupPlace } from "../files/rotated-secrets.ts";
 import { readBackups } from "../files/stored-backups.ts";
 import { readOutdatedProtection } from "../take/protection.ts";
 
@@ -11,10 +11,8 @@ import { readOutdatedProtection } from "../take/protection.ts";
  * castle has marked as kept. The secret store says which one is installed, so these checks need no running cluster.
  */
 
-interface ScheduledPlace {
+interface ScheduledPlace extends BackupPlace {
   readonly store: Pick<SecretStore, "get">;
-  readonly storage: BackupStorage;
-  readonly castle: string;
 }
 
 const CAUSE = "The backup schedule runs an earlier version of castle";
