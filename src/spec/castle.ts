@@ -123,13 +123,16 @@ interface BackupSettings {
   readonly schedule?: string;
   readonly keep?: number;
   readonly keepDays?: number;
+  readonly keepDaily?: number;
+  readonly keepWeekly?: number;
+  readonly keepMonthly?: number;
   /** As in `Receivers`. */
   readonly ping?: Secret;
   readonly pingToken?: Secret;
   /** For a Prometheus that castle does not manage. */
   readonly metrics?: boolean;
   readonly volumes: VolumeSelection & { readonly include: readonly string[] };
-  /** castle.yaml says at most which volumes to back up, so a backup is due only for data. */
+  /** castle.yaml says at most which volumes to back up and for how long, so a backup is due only for data. */
   readonly isSelectionOnly?: true;
   /** `backup: off`: data without a recent backup is no finding. Commands still take backups. */
   readonly isOff?: true;

@@ -123,7 +123,9 @@ export function resolveBackup(section: Spec["backup"] = {}): Castle["backup"] {
     pingToken: monitor?.token,
     ...(metrics === true && { metrics }),
     volumes: omitUndefined({ include: volumes?.include ?? [ALL_CLAIMS], exclude: volumes?.exclude }),
-    ...(Object.keys(section).every((key) => key === "volumes") && { isSelectionOnly: true }),
+    ...(Object.keys(section).every((key) => key === "volumes" || key.startsWith("keep")) && {
+      isSelectionOnly: true,
+    }),
     maxAgeHours,
   });
 }

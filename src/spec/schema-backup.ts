@@ -25,10 +25,19 @@ const settings = section({
     'When the cluster backs itself up, as a cron schedule in UTC such as `"0 3 * * *"`; needs S3 or SFTP. Default: never.',
   ),
   keep: wholeNumber(1, 10_000, "the number of backups to keep").describe(
-    "The number of newest backups to keep. Default: all.",
+    "The number of newest backups to keep. Without any `keep…` key, all are kept.",
   ),
   keepDays: wholeNumber(1, 3_650, "the number of days to keep a backup").describe(
-    "Backups up to this many days old are kept. Default: all.",
+    "Backups up to this many days old are kept.",
+  ),
+  keepDaily: wholeNumber(0, 3_650, "the number of daily backups to keep").describe(
+    "The last backup of each of this many days is kept.",
+  ),
+  keepWeekly: wholeNumber(0, 1_000, "the number of weekly backups to keep").describe(
+    "The last backup of each of this many weeks is kept.",
+  ),
+  keepMonthly: wholeNumber(0, 1_000, "the number of monthly backups to keep").describe(
+    "The last backup of each of this many months is kept. Default: each claim's monthly snapshots of the last year.",
   ),
   maxAgeHours: wholeNumber(1, 8_760, "the number of hours after which a backup is overdue").describe(
     "castle health reports a finding if the newest backup is older. Default: 26.",

@@ -152,14 +152,17 @@ export function nameUrlValue(receiver: JobReceiverName): string {
  * added as it is.
  */
 export function renderBackupSections({ place, receiver }: BackupChoices): string {
-  const backup =
+  const location =
     place === undefined
-      ? `# backup:
-#   to: sftp://castle@nas.lan/backups # or s3://BUCKET/PREFIX; by default your data folder
-#   schedule: "${NIGHTLY}" # in UTC; needs SFTP or S3`
-      : `backup:
-  to: ${JSON.stringify(place)}${isRemote(place) ? `\n  schedule: "${NIGHTLY}" # in UTC` : ""}
-  # keepDays: 90 # by default, all backups are kept
+      ? `  # to: sftp://castle@nas.lan/backups # or s3://BUCKET/PREFIX; by default your data folder
+  # schedule: "${NIGHTLY}" # in UTC; needs SFTP or S3`
+      : `  to: ${JSON.stringify(place)}${isRemote(place) ? `\n  schedule: "${NIGHTLY}" # in UTC` : ""}`;
+  const backup = `backup:
+${location}
+  keepDays: 7 # every backup of the last week
+  keepDaily: 14 # and the last one of each day, week, and month
+  keepWeekly: 8
+  keepMonthly: 12
   # volumes: { exclude: [media/films, "class:nfs"] }`;
   const monitoring =
     receiver === undefined

@@ -8,6 +8,8 @@ import {
 import { addRemark, describeConsistency } from "../../cluster/backup/files/consistency.ts";
 import type { BackupVolumes } from "../../formats/backup/contents.ts";
 import { describeSize, type StoredCopy } from "../../cluster/backup/files/copies.ts";
+import { REASON_TEXTS } from "../../cluster/backup/files/apply-retention.ts";
+import type { KeptCopy } from "../../cluster/backup/files/retention.ts";
 import { describeDrill, type StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
 import { describeMissing, summarizeVolumes } from "../../cluster/backup/volumes/write-backup.ts";
 import { describeDatabases } from "../../cluster/backup/verify/verify-databases.ts";
@@ -148,7 +150,8 @@ export function formatClaims(
   ];
 }
 
-export function formatProofCell({ name, proof }: StoredBackup): string {
+export function formatProofCell({ name, proof, failure }: StoredBackup): string {
+  if (failure !== undefined) return `failed at ${failure.failedAt}`;
   if (proof?.drill?.backup === name)
     return `${proof.at} (${proof.drill.passed ? "applications" : "drill failed"})`;
   return proof === undefined ? "not verified" : `${proof.at}${proof.level === "data" ? " (data only)" : ""}`;
@@ -175,8 +178,10 @@ export function formatVolumesCell({ volumes, origin }: StoredBackup, gone = 0): 
   ].join(", ");
 }
 
-export function toKeptData(copy: StoredCopy): DocumentData<"BackupsPruned">["kept"][number] {
-  const { claim, backup, taken, snapshot, files, bytes, isMissing = false } = copy;
+export function toKeptData(
+  copy: StoredCopy & Partial<KeptCopy>,
+): DocumentData<"BackupsPruned">["kept"][number] {
+  const { claim, backup, taken, snapshot, files, bytes, reason, isMissing = false } = copy;
   return {
     claim,
     backup,
@@ -185,20 +190,22 @@ export function toKeptData(copy: StoredCopy): DocumentData<"BackupsPruned">["kep
     files,
     bytes,
     missing: isMissing,
+    reason,
     remark: describeConsistency(copy),
   };
 }
 
-export function formatKept(kept: readonly StoredCopy[]): readonly string[] {
+export function formatKept(kept: readonly KeptCopy[]): readonly string[] {
   if (kept.length === 0) return [];
   const rows = kept.map((copy) => [
     copy.claim,
     copy.backup,
     copy.isMissing ? "missing" : addRemark(describeSize(copy), describeConsistency(copy)),
+    REASON_TEXTS[copy.reason],
   ]);
   return [
-    "Snapshots that are kept when their backups expire, because newer backups may lack their data:",
-    formatTable([["CLAIM", "BACKUP", "CONTENTS"], ...rows]),
+    "Snapshots that are kept when their backups expire:",
+    formatTable([["CLAIM", "BACKUP", "CONTENTS", "WHY"], ...rows]),
     "To restore one: castle volumes restore CLAIM --from BACKUP",
     "When you no longer need a claim's: castle backup prune --release CLAIM",
   ];

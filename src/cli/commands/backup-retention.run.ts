@@ -29,7 +29,7 @@ export const runPrune = createClusterCommand(
       ...(plan.unjudged.length > 0
         ? [`  ~ ${plan.unjudged.length} backups are skipped; castle backup list shows their origin`]
         : []),
-      ...(keepsAll(retention) ? ["No backup expires without --keep or --keep-days"] : []),
+      ...(keepsAll(retention) ? ["No backup expires without --keep or another rule"] : []),
       ...formatKept(plan.kept),
     ];
     const data = {

@@ -35,7 +35,7 @@ import { createClusterCommand } from "../cluster-command.ts";
 
 interface BackupFlags extends BackupOptions, VerifyOptions, FileFlags, OutputFlags {}
 
-type CreateFlags = Omit<BackupFlags, "planDrill" | "noLab">;
+type CreateFlags = Omit<BackupFlags, "planDrill" | "noLab"> & { readonly newLocation: boolean };
 
 interface VerifyFlags extends Omit<BackupFlags, "planDrill"> {
   readonly new: boolean;
@@ -154,7 +154,7 @@ export const showBackups = createCommand(async (context, { file, from }: Backups
   const origins = backups.map(({ origin }) =>
     origin === undefined ? "unknown" : `${origin.hypervisor} ${origin.cluster.slice(0, 8)}`,
   );
-  const isMixed = new Set(origins).size > 1;
+  const isMixed = new Set(backups.map(({ origin }) => origin?.lineage)).size > 1;
   const header = [
     "BACKUP",
     "TAKEN",
@@ -179,11 +179,15 @@ export const showBackups = createCommand(async (context, { file, from }: Backups
     data: {
       castle,
       place,
-      backups: backups.map(({ name, taken, bytes, proof, volumes, origin, missingCopies }) => ({
+      backups: backups.map(({ name, taken, bytes, proof, failure, volumes, origin, missingCopies }) => ({
         name,
         taken: taken.toISOString(),
         bytes,
         ...(origin && { origin: { cluster: origin.cluster, hypervisor: origin.hypervisor } }),
+        lineage: origin?.lineage,
+        parent: origin?.parent?.lineage,
+        counter: origin?.counter,
+        failed: failure?.failedAt,
         ...(proof === undefined ? {} : { proved: proof.at, level: findLevel({ name, proof }) }),
         ...(volumes === undefined ? {} : { volumes }),
         ...(origin?.isPinned && { pinned: true }),

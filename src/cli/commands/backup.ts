@@ -30,18 +30,25 @@ function parsePositive(text: string): number {
   throw new Error(`${text} would not keep any backups`);
 }
 
+const retentionFlags = {
+  keep: countFlag("Number of recent backups to keep"),
+  keepDays: countFlag("Number of days to keep backups"),
+  keepDaily: parsedFlag("N", "Number of days whose last backup is kept", parseWholeNumber),
+  keepWeekly: parsedFlag("N", "Number of weeks whose last backup is kept", parseWholeNumber),
+  keepMonthly: parsedFlag("N", "Number of months whose last backup is kept", parseWholeNumber),
+} as const;
 const locationFlag = placeFlag("Location of the backups (default: backup.to in castle.yaml)");
 const commonFlags = { ...clusterFlags, ...installToolsFlag, ...machineTimeoutFlag } as const;
 
 const createCommand = defineCommand({
   brief: "Create an encrypted backup of etcd, volumes and secrets",
   fullDescription:
-    "Takes a snapshot from the most up-to-date etcd member and checks its hash. Writes it to one file, together with the secrets, castle.yaml and all versions, encrypted for your age identity. Volumes are stored in a restic repository next to that file.\n\nPLACE is a folder, or an s3:// or sftp:// address. It defaults to backup.to in castle.yaml, or else ~/.local/share/castle/backups/NAME. --keep and --keep-days delete older backups, but only this cluster's own, and never the newest one or the newest verified one.\n\nExit code 3 if a volume could not be read.",
+    "Takes a snapshot from the most up-to-date etcd member and checks its hash. Writes it to one file, together with the secrets, castle.yaml and all versions, encrypted for your age identity. Volumes are stored in a restic repository next to that file.\n\nPLACE is a folder, or an s3:// or sftp:// address. It defaults to backup.to in castle.yaml, or else ~/.local/share/castle/backups/NAME. The --keep flags override those keys of castle.yaml. They delete older backups, but only this cluster's own, and never the newest one or the newest verified one.\n\nExit code 3 if a volume could not be read.",
   flags: {
     ...commonFlags,
     to: placeFlag("Location of the backup: a folder, or an s3:// or sftp:// address"),
-    keep: countFlag("Number of recent backups to keep"),
-    keepDays: countFlag("Number of days to keep backups"),
+    ...retentionFlags,
+    newLocation: switchFlag("Confirm a location that lacks the cluster's last backup"),
     dryRun: switchFlag("Only show what would be written and deleted"),
   },
   loader: async () => (await import("./backup.run.ts")).backupCastle,
@@ -50,7 +57,7 @@ const createCommand = defineCommand({
 const verifyCommand = defineCommand({
   brief: "Verify that a backup can be restored",
   fullDescription:
-    "Restores the backup into a temporary cluster in a lab on this machine, and compares every object and volume. Without root or Linux, or with --no-lab, checks only the archive, the snapshot and the volumes' data. Your cluster is not changed. --new first creates a backup, as castle backup does, and verifies that one.\n\nExit code 3 if a volume is missing or a restored object differs. With --apps, also if an application does not start with its data.",
+    "Restores the backup into a temporary cluster in a lab on this machine, and compares every object and volume. Without root or Linux, or with --no-lab, checks only the archive, the snapshot and the volumes' data. Your cluster is not changed. --new first creates a backup, as castle backup does, and verifies that one; the --keep flags apply only then.\n\nExit code 3 if a volume is missing or a restored object differs. With --apps, also if an application does not start with its data.",
   positional: [
     optionalArgument("BACKUP", "A name from castle backup list, a file or its address, or newest (default)"),
   ],
@@ -61,8 +68,7 @@ const verifyCommand = defineCommand({
     apps: switchFlag("Also start the applications with their data, on an isolated twin of the cluster"),
     new: switchFlag("Create a backup, and verify it"),
     to: placeFlag("With --new: location of the backup"),
-    keep: countFlag("With --new: number of recent backups to keep"),
-    keepDays: countFlag("With --new: number of days to keep backups"),
+    ...retentionFlags,
     ...dryRunFlag,
   },
   loader: async () => (await import("./backup.run.ts")).verifyCastleBackup,
@@ -79,12 +85,11 @@ const listCommand = defineCommand({
 const pruneCommand = defineCommand({
   brief: "Delete expired backups, and free their space",
   fullDescription:
-    "Applies the retention rules without taking a backup, and deletes the volume data that no snapshot needs. Works in a full location, and without a running cluster.\n\nIf a claim has lost most of its data or was deleted, its last full snapshot is kept. --release gives up that snapshot, and asks first.",
+    "Applies the retention rules without taking a backup, and deletes the volume data that no snapshot needs. Works in a full location, and without a running cluster.\n\nNothing is deleted unless what remains passes a check. A claim's last snapshot is kept, and so are those from before a loss. --release gives up a claim's earlier snapshots, and asks first.",
   flags: {
     ...clusterFlags,
     to: locationFlag,
-    keep: countFlag("Number of recent backups to keep"),
-    keepDays: countFlag("Number of days to keep backups"),
+    ...retentionFlags,
     release: textFlag("CLAIM", "Give up the kept snapshots of this claim"),
     ...dryRunFlag,
     ...yesFlag,

@@ -28,7 +28,7 @@ const BUNDLE = "talos-secrets";
 const FOLLOWS_BUNDLE = /^(talosconfig|kubeconfig|ca-rotation)$/;
 /** Issued again or read from the cluster, so the later value is right. */
 export const LATEST_WINS =
-  /^(talosconfig|kubeconfig|certificate-|external-volumes|saved-claims|literal-placeholders|backup-settings|begun-|handed-over|machine-records)/;
+  /^(talosconfig|kubeconfig|certificate-|external-volumes|saved-claims|literal-placeholders|backup-(settings|lineage)|begun-|handed-over|machine-records)/;
 export const IRREPLACEABLE = /^(talos-secrets|disk-key|sops-age-key|volumes-key)$/;
 /** One key on each line. */
 export const LISTS = /^(former-(age-identities|sops-keys|volumes-keys)|sops-own-keys|backup-recipients)$/;

@@ -6,19 +6,21 @@ import { isOld } from "./files/restorable.ts";
 import { openStoredBackup } from "./files/rotated-secrets.ts";
 import { cacheReads } from "../../clients/storage/listed-files.ts";
 import type { BackupStorage } from "../../clients/storage/storage.ts";
-import { findLastDrill, isReplaced, type StoredBackup } from "./files/stored-backups.ts";
+import { findLastDrill, type StoredBackup } from "./files/stored-backups.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { exists } from "../../support/exists.ts";
 import type { Secret } from "../../support/secret.ts";
 import { quoteForShell } from "../../support/quote.ts";
-import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
 import { assertAccepted, locateFolder } from "./location/folder.ts";
 import type { CastleContext, HostContext } from "../context/context.ts";
 import { loadUserIdentity, openSecretStore } from "../secrets/secret-store.ts";
-import { describeOrigin, isSelectable, measureDistance, sortByOrigin, type Reader } from "./files/origin.ts";
+import { describeForeign, describeOrigin, type Reader } from "./files/origin.ts";
+import { sortNewestFirst } from "../../formats/backup/order.ts";
 import { nameHypervisor } from "../../formats/backup/origin.ts";
-import { putMisdatedLast, selectOrdered, sortByDate } from "./files/order.ts";
+import type { Lineage } from "../../formats/backup/lineage.ts";
+import { readReader } from "./lineage/lineage.ts";
+import { findStaleLocation } from "./lineage/stale-location.ts";
 import type { ClaimState } from "../volumes/documents.ts";
 import { LOOK_DEADLINE_MS, openBackupStorage, openStorageAt } from "./open-storage.ts";
 import type { BackupContents } from "../../formats/backup/contents.ts";
@@ -75,17 +77,10 @@ export async function findBackup(
     argument: from === undefined ? name : `${name} --from ${quoteForShell(from)}`,
   });
   if (backup !== "newest") return found(backup);
-  const search = await prepareSearch(context);
-  const select = (stored: readonly StoredBackup[]) => {
-    const preferred = search.select(stored);
-    if (stored[0] !== undefined && preferred.every(({ name }) => name !== stored[0]?.name)) {
-      const message = `${stored[0].name} does not count as the newest backup: it is from a lab, or was dated in the future`;
-      context.report({ type: "warning", message, hint: "to use it, specify its name" });
-    }
-    return preferred;
-  };
-  const place = { storage, castle: castle.name };
-  const { backups } = await readNewestBackups(place, { ...search, select, count: 0 });
+  const reader = await identifyReader(context);
+  const listed = await readNewestBackups({ storage, castle: castle.name }, { reader, count: 0 });
+  warnOfOrigin(context, listed, reader);
+  const { backups } = listed;
   const newest = backups.find(({ origin }) => !prefersWhole || origin?.save === undefined) ?? backups[0];
   if (newest !== undefined) return found(newest.name);
   throw new CastleError("backup/not-found", {
@@ -94,51 +89,31 @@ export async function findBackup(
   });
 }
 
-/**
- * Leaves out the backups that only their name selects: other clusters', misdated ones, and those of overwritten data.
- * Of the rest, the cluster's own come first.
- * @param cluster this cluster's ID, if it is known
- */
-export function selectBackups(
-  { castle, now }: Pick<CastleContext, "castle" | "now">,
-  backups: readonly StoredBackup[],
-  cluster?: string,
-): readonly StoredBackup[] {
-  const reader = { hypervisor: nameHypervisor(castle), cluster };
-  const selectable = backups.filter((one) => isSelectable(one.origin, reader) && !isReplaced(one));
-  return sortByOrigin(selectOrdered(selectable, now(), reader), reader);
-}
-
-/** Puts the cluster's own backups first. Warns if that passes over a newer one, or if it has none of its own. */
-export function preferOwnBackups(
-  { castle, report }: Pick<CastleContext, "castle" | "report">,
-  backups: readonly StoredBackup[],
-  cluster: string | undefined,
-): readonly StoredBackup[] {
-  const reader = { hypervisor: nameHypervisor(castle), cluster };
-  const byDate = sortByDate(backups);
-  const sorted = sortByOrigin(byDate, reader);
-  const [[newest], [chosen]] = [byDate, sorted];
-  if (newest?.origin !== undefined && newest !== chosen) {
-    const message = `${newest.name} is newer than ${chosen?.name}, but is passed over: it is from another origin, ${describeOrigin(newest.origin)}`;
+/** Warns if the reader passes over a newer backup, or has none of its own. */
+function warnOfOrigin(
+  { report }: CastleContext,
+  { backups: [chosen], latest }: NewestBackups,
+  reader: Reader,
+): void {
+  if (latest?.origin !== undefined && latest.name !== chosen?.name) {
+    const message = `${latest.name} is the newest backup, but is passed over: it is from another origin, ${describeOrigin(latest.origin)}`;
     report({ type: "warning", message, hint: "to use it, specify its name" });
   }
-  if (chosen?.origin !== undefined && measureDistance(chosen.origin, reader) > 0) {
-    const message = `The newest backup, ${chosen.name}, is from another origin, ${describeOrigin(chosen.origin)}`;
-    const hint = "this is expected after a move or new cluster secrets; castle backup list shows the origins";
+  const foreign = reader.lineage && describeForeign(chosen?.origin, reader);
+  if (foreign) {
+    const message = `The newest backup, ${chosen?.name}, is from another origin, ${foreign}`;
+    const hint = "this is expected after a move; castle backup list shows the origins";
     report({ type: "warning", message, hint });
   }
-  return sorted;
 }
 
-/** Undefined if the secrets are missing or cannot be read. Never creates an age identity. */
-async function readClusterId(context: CastleContext): Promise<string | undefined> {
+/** It has no lineage if the secrets are missing or cannot be read. Never creates an age identity. */
+export async function identifyReader(context: CastleContext): Promise<Reader> {
   const read = async () => {
     await loadUserIdentity(context, "The secret store");
-    const bundle = await (context.urgentStore ?? openSecretStore(context)).get("talos-secrets");
-    return bundle && clusterIdentity(bundle).id;
+    return readReader({ ...context, store: context.urgentStore ?? openSecretStore(context) });
   };
-  return read().catch(ignoreFailure);
+  return (await read().catch(ignoreFailure)) ?? { hypervisor: nameHypervisor(context.castle), clusters: [] };
 }
 
 /** @throws CastleError backup/not-found */
@@ -159,10 +134,12 @@ export async function decryptBackup(context: HostContext, file: BackupLocation):
 export function summarizeBackups(listing: BackupListing, claims: readonly ClaimState[]): BackupsExamination {
   if ("unreachable" in listing) return listing;
   const { place } = listing;
-  // Those that are newer than the first are another cluster's. A save has only some volumes.
+  // A save has only some volumes. Those that a restored copy has written since are not this cluster's.
+  const [first] = listing.backups;
   const backups = listing.backups.filter(
-    ({ taken, origin }) => taken <= (listing.backups[0]?.taken ?? taken) && origin?.save === undefined,
+    (one) => one.origin?.save === undefined && sortNewestFirst([first ?? one, one])[0] === first,
   );
+  const [checked] = backups.filter(({ proof, failure }) => (proof ?? failure) !== undefined);
   const proofs = backups.flatMap(({ proof }) => (proof === undefined ? [] : Date.parse(proof.at)));
   const proved = backups.find(({ proof }) => proof !== undefined);
   const lacking = [
@@ -173,6 +150,7 @@ export function summarizeBackups(listing: BackupListing, claims: readonly ClaimS
     place,
     newest: backups[0]?.taken,
     lacks: listMissing(backups[0]),
+    failed: checked?.failure && checked.name,
     proved: proved !== undefined,
     provedAt: proved && new Date(Math.max(...proofs)),
     drill: findLastDrill(backups, backups[0]?.name),
@@ -197,56 +175,40 @@ export async function findNewestBackup(context: CastleContext): Promise<string |
   return isOld(newest.taken, context.now()) ? `${newest.name} --allow-old` : newest.name;
 }
 
-export interface PreparedSearch {
+export interface ReadBackups extends NewestBackups {
   readonly reader: Reader;
-  readonly now: Date;
-  readonly select: (stored: readonly StoredBackup[]) => readonly StoredBackup[];
+  readonly copies: readonly StoredCopy[];
 }
 
-/** Selects as `preferOwnBackups` does, and warns only once. */
-export async function prepareSearch(context: CastleContext): Promise<PreparedSearch> {
-  const reader = { hypervisor: nameHypervisor(context.castle), cluster: await readClusterId(context) };
-  let { report } = context;
-  const select = (stored: readonly StoredBackup[]) => {
-    const preferred = preferOwnBackups(
-      { ...context, report },
-      selectBackups(context, stored),
-      reader.cluster,
-    );
-    report = () => undefined;
-    return preferred.map((one) =>
-      (one.origin ?? reader).hypervisor === reader.hypervisor ? one : { ...one, isFromOtherHosts: true },
-    );
-  };
-  return { reader, now: context.now(), select };
-}
+export type BackupListing = (ReadBackups & { readonly place: string }) | { readonly unreachable: string };
 
-export type BackupListing =
-  | (NewestBackups & { readonly place: string; readonly copies: readonly StoredCopy[] })
-  | { readonly unreachable: string };
+export interface ListingOptions {
+  /** As in `BackupSearch`; without it, there are no `copies`. */
+  readonly forClaims?: boolean;
+  /** As the running cluster remembers it. A location that lacks its last backup counts as unreachable. */
+  readonly lineage?: Promise<Lineage | undefined>;
+}
 
 /**
- * In the order of `preferOwnBackups`. Each request has a short deadline.
+ * In the order of `selectBackups`. Each request has a short deadline.
  * @param count how many of them get their `volumes`; by default, all
- * @param forClaims as in `BackupSearch`; without it, there are no `copies`
  */
 export async function listWithinTimeout(
   context: CastleContext,
   count = Infinity,
-  { forClaims = count === Infinity } = {},
+  { forClaims = count === Infinity, lineage }: ListingOptions = {},
 ): Promise<BackupListing> {
   const { castle, signal } = context;
-  const search = { ...(await prepareSearch(context)), count, forClaims };
+  const reader = await identifyReader(context);
   try {
     const storage = cacheReads(openBackupStorage(context, undefined, LOOK_DEADLINE_MS));
-    const found = await readNewestBackups({ storage, castle: castle.name }, search);
-    const all = [...found.backups, ...(found.skipped ?? [])];
-    const copies = forClaims ? await listCopies(storage, castle.name, all) : [];
-    return {
-      ...found,
-      place: storage.description,
-      copies: putMisdatedLast(copies, found.backups, search.now),
-    };
+    const place = { storage, castle: castle.name };
+    const found = await readNewestBackups(place, { reader, count, forClaims });
+    const stale = await findStaleLocation(place, await lineage);
+    if (stale !== undefined) return { unreachable: `${stale.message}; ${stale.hint}` };
+    warnOfOrigin(context, found, reader);
+    const copies = forClaims ? await listCopies(storage, castle.name, found.backups) : [];
+    return { ...found, reader, place: storage.description, copies };
   } catch (error) {
     if (error instanceof CastleError && !signal.aborted) return { unreachable: error.message };
     throw error;

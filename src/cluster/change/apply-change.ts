@@ -5,6 +5,7 @@ import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { type Effect, hasEffect, isDestructive, selectAffected } from "../infrastructure/effects.ts";
 import { saveOwnKeys } from "../platform/sops-secret.ts";
 import { type Agreement, subtractEffects } from "./agreement.ts";
+import { followHosts } from "../backup/lineage/lineage.ts";
 import { noteRestores } from "../backup/restore/backup-copies.ts";
 import {
   checkScheduleAccess,
@@ -59,6 +60,7 @@ export async function applyChange<P extends ChangePlan, T>(
     await findTalosctl(context, context.castle);
   await trySuccessors(run, agreed.plan);
   await saveOwnKeys(run, agreed.keys);
+  await followHosts(run, effects);
   await saveLiteralsBeforeLoss(run, effects);
   if (change.urgency?.limits === undefined && hasEffect(effects, "shut-down")) {
     const { nodes } = run.castle;

@@ -24,6 +24,7 @@ import { type EffectiveState, readNodeState } from "../../clients/talos/node-sta
 import type { FindSchematic } from "../../clients/talos/read-image.ts";
 import { listResources } from "../../clients/talos/resources.ts";
 import type { Credentials } from "../../clients/talos/talosconfig.ts";
+import { readAs } from "../../cluster/backup/files/origin.ts";
 import { findClaimState } from "../../cluster/backup/volumes/claim-states.ts";
 import { surveyClaims } from "../../cluster/backup/volumes/selection.ts";
 import { ALL_CLAIMS } from "../../spec/defaults.ts";
@@ -99,7 +100,9 @@ export async function readLiveNodes(entry: ClusterEntry): Promise<LiveNodes> {
     return {
       nodes: nodes.flat().sort((one, other) => rank(one) - rank(other)),
       upgraders: await findTupprUpgrades(api, entry.signal),
-      claims: claims.map((claim) => findClaimState(claim, [])),
+      claims: claims.map((claim) =>
+        findClaimState(claim, { backups: [], copies: [], reader: readAs(undefined) }),
+      ),
     };
   } finally {
     client.close();

@@ -6,7 +6,7 @@ import {
 } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { previewClaims } from "./preview-claims.ts";
-import { type BackupOptions, planBackup, takeBackup } from "../../cluster/backup/take/take-backup.ts";
+import { type BackupRequest, planBackup, takeBackup } from "../../cluster/backup/take/take-backup.ts";
 import { type PlanDrill, type Verification, verifyBackup } from "./verify/verify-backup.ts";
 import type { CreatedBackup } from "../../cluster/backup/take/create-backup.ts";
 import type { BackupClaim } from "../../cluster/backup/files/claims.ts";
@@ -26,7 +26,7 @@ export interface BackupPreview extends BackupLocation {
 }
 
 /** What `backUp` would write and delete. */
-export async function previewBackup(context: CastleContext, options: BackupOptions): Promise<BackupPreview> {
+export async function previewBackup(context: CastleContext, options: BackupRequest): Promise<BackupPreview> {
   const plan = await planBackup(context, options);
   return { ...plan, claims: await previewClaims(context) };
 }
@@ -43,7 +43,7 @@ export interface BackupResult {
  */
 export async function backUp(
   context: CastleContext,
-  options: BackupOptions & VerifyOptions & { readonly verifies: boolean },
+  options: BackupRequest & VerifyOptions & { readonly verifies: boolean },
 ): Promise<BackupResult> {
   const backup = await takeBackup(context, options);
   const { storage, name, fileKey, volumes } = backup;

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { claimShape } from "../../cluster/backup/files/claims.ts";
 import { remarkShape } from "../../cluster/backup/files/consistency.ts";
+import { KEEP_REASONS } from "../../formats/backup/kept-copy.ts";
 import { volumesShape } from "../../formats/backup/contents.ts";
 import { originShape } from "../../formats/backup/origin.ts";
 import type { Infer } from "../../support/documents.ts";
@@ -41,7 +42,7 @@ export type DrilledApplication = Infer<typeof application>;
 
 const losses = z
   .array(z.object({ claim: z.string(), message: z.string(), hint: z.string() }))
-  .describe("The claims that had lost most of their data at the newest backup");
+  .describe("The claims that had lost their data at the newest backup");
 
 const snapshots = z.array(
   z.object({
@@ -52,6 +53,7 @@ const snapshots = z.array(
     files: z.int(),
     bytes: z.int(),
     missing: z.boolean().describe("The repository lacks it"),
+    reason: z.enum(KEEP_REASONS).optional().describe("Why it is kept; tier: by month, week, or day"),
     remark: remarkShape,
   }),
 );
@@ -134,6 +136,10 @@ export const backupDocuments = {
             bytes: z.int(),
             volumes: volumesShape.optional(),
             origin: originShape.optional(),
+            lineage: z.string().optional().describe("Identifies the cluster that wrote it"),
+            parent: z.string().optional().describe("The lineage from which that cluster was restored"),
+            counter: z.int().optional().describe("Its place in the order; absent for 0.6.0 and earlier"),
+            failed: z.string().optional().describe("When it failed its last verification"),
             proved: z.string().optional().describe("When it was verified; absent if it never was"),
             level: verificationLevel.optional(),
             pinned: z.boolean().optional(),

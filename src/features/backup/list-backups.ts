@@ -1,9 +1,11 @@
 import { resolve } from "node:path";
+import { groupBy } from "es-toolkit";
 import { listClaims, type BackupClaim } from "../../cluster/backup/files/claims.ts";
-import { listCopies, listLosses, type StoredCopy, type DataLoss } from "../../cluster/backup/files/copies.ts";
+import { type DataLoss, listLosses } from "../../cluster/backup/files/choose-copy.ts";
+import { listCopies, type StoredCopy } from "../../cluster/backup/files/copies.ts";
 import { parseBackupName } from "../../formats/backup/file-name.ts";
-import { isSameOrigin } from "../../cluster/backup/files/origin.ts";
-import { planRetention } from "../../cluster/backup/files/retention.ts";
+import { readAs } from "../../cluster/backup/files/origin.ts";
+import { type KeptCopy, planRetention } from "../../cluster/backup/files/retention.ts";
 import { readBackups, type StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
 import { openBackupStorage, openStorageAt } from "../../cluster/backup/open-storage.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
@@ -21,7 +23,7 @@ export interface BackupList {
     readonly claims: readonly BackupClaim[];
     readonly missing: BackupVolumes["missing"];
   };
-  readonly kept: readonly StoredCopy[];
+  readonly kept: readonly KeptCopy[];
   readonly losses: readonly DataLoss[];
 }
 
@@ -37,20 +39,23 @@ export async function listBackups(
   const { castle, storage } = await openListing(context, file, from);
   const stored = await readBackups(storage, castle);
   const copies = await listCopies(storage, castle, stored);
-  const kept = stored
-    .flatMap(({ origin }) => origin ?? [])
-    .filter((origin, index, all) => all.findIndex((one) => isSameOrigin(one, origin)) === index)
-    .flatMap((writer) => planRetention(stored, { writer, retention: {}, now: context.now() }, copies).kept);
+  const lineages = new Set([...stored, ...copies].flatMap(({ origin }) => origin?.lineage ?? []));
+  const kept = [...lineages].flatMap(
+    (lineage) => planRetention(stored, { lineage, retention: {}, now: context.now() }, copies).kept,
+  );
+  const missing = groupBy(
+    copies.filter(({ isMissing }) => isMissing === true),
+    ({ backup }) => backup,
+  );
   const backups = stored.map((backup) =>
-    Object.assign(backup, {
-      missingCopies: copies.filter((copy) => copy.backup === backup.name && copy.isMissing),
-    }),
+    Object.assign(backup, { missingCopies: missing[backup.name] ?? [] }),
   );
   const {
     name,
+    origin,
     volumes,
     missingCopies = [],
-  } = backups.find(({ origin }) => origin?.save === undefined) ?? {};
+  } = backups.find((one) => one.origin?.save === undefined) ?? {};
   const newest = {
     claims: listClaims(volumes).filter(({ claim }) =>
       missingCopies.every((copy) => copy.claim !== claim && !copy.covers?.includes(claim)),
@@ -60,16 +65,13 @@ export async function listBackups(
       ...missingCopies.map((copy) => ({ ...copy, reason: `${castle}.volumes lacks its snapshot` })),
     ],
   };
-  // A later save that lacks a claim says nothing about it.
-  const isCurrent = (copy: StoredCopy) =>
-    copy.backup === name && copies.find(({ claim }) => claim === copy.claim)?.snapshot === copy.snapshot;
   return {
     castle,
     place: storage.description,
     backups,
     newest,
-    kept: kept.filter((copy) => !isCurrent(copy)),
-    losses: listLosses(copies, name),
+    kept,
+    losses: listLosses(copies, readAs(origin), name),
   };
 }
 

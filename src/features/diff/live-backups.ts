@@ -1,19 +1,11 @@
-import { mergeCopies, type StoredCopy } from "../../cluster/backup/files/copies.ts";
-import { readRecords } from "../../cluster/backup/files/kept-copies.ts";
-import {
-  type BackupSearch,
-  mayBeUnread,
-  type NewestBackups,
-  readNewestBackups,
-} from "../../cluster/backup/files/newest-backups.ts";
+import { listCopies } from "../../cluster/backup/files/copies.ts";
+import { mayBeUnread, readNewestBackups } from "../../cluster/backup/files/newest-backups.ts";
+import type { Reader } from "../../cluster/backup/files/origin.ts";
+import type { ReadBackups } from "../../cluster/backup/find-backups.ts";
 import type { BackupPlace } from "../../cluster/backup/files/rotated-secrets.ts";
 import { cacheReads } from "../../clients/storage/listed-files.ts";
 import { matchesPattern } from "../../support/pattern.ts";
 import type { SurveyedClaim } from "../../cluster/backup/volumes/selection.ts";
-
-export interface LiveBackups extends NewestBackups {
-  readonly copies: readonly StoredCopy[];
-}
 
 export interface ClaimSearch {
   /** NAMESPACE/NAME, with wildcards. */
@@ -29,17 +21,13 @@ const [FIRST_COUNT, GROWTH] = [3, 4];
 /** Reads from the newest backup until it has a copy of each claim that matches a pattern, or knows that there is none. */
 export async function searchBackups(
   { storage: uncached, castle }: BackupPlace,
-  search: Pick<BackupSearch, "reader" | "now" | "select">,
+  reader: Reader,
   wanted: ClaimSearch,
-): Promise<LiveBackups> {
+): Promise<ReadBackups> {
   const storage = cacheReads(uncached);
-  const read = async (count: number): Promise<LiveBackups> => {
-    const found = await readNewestBackups({ storage, castle }, { ...search, count, forClaims: true });
-    // They have the last full copy of a claim that lost its data before the backups that were read.
-    const kept = (await readRecords(storage, castle)).filter(({ origin }) =>
-      found.backups.some((one) => origin !== undefined && one.origin?.hypervisor === origin.hypervisor),
-    );
-    return { ...found, copies: mergeCopies(found.backups, kept) };
+  const read = async (count: number): Promise<ReadBackups> => {
+    const found = await readNewestBackups({ storage, castle }, { reader, count, forClaims: true });
+    return { ...found, reader, copies: await listCopies(storage, castle, found.backups) };
   };
   let found = await read(FIRST_COUNT);
   for (let count = FIRST_COUNT * GROWTH; !(await isAnswered(found, wanted)); count *= GROWTH) {
@@ -50,7 +38,7 @@ export async function searchBackups(
   return found;
 }
 
-async function isAnswered(found: LiveBackups, { patterns, bound }: ClaimSearch): Promise<boolean> {
+async function isAnswered(found: ReadBackups, { patterns, bound }: ClaimSearch): Promise<boolean> {
   const { copies, unreadBefore } = found;
   if (unreadBefore === undefined) return true;
   // An older copy, such as the verified one, may not be the claim's newest.

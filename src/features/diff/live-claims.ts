@@ -155,7 +155,7 @@ function findClaims(pattern: string, { claims, backups, reason }: LiveCluster): 
 function findState(subject: Subject, found: LiveCluster["backups"]): ClaimState {
   // Without the backups, the selection is unknown too.
   if (found === undefined) return findClaimState({ claim: subject.claim, choice: "included" }, undefined);
-  const state = findClaimState(subject, found.backups, found.copies);
+  const state = findClaimState(subject, found);
   return state.protection === "selected" && state.backup === undefined && mayBeUnread(found, subject)
     ? { ...state, protection: "unknown", reason: "the older backups could not be read" }
     : state;

@@ -1,12 +1,12 @@
 import { copyFile, readFile } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import type { z } from "zod";
-import { isSelectable } from "../../cluster/backup/files/origin.ts";
-import type { StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
+import { addLineage } from "../../formats/backup/origin.ts";
+import { readAs } from "../../cluster/backup/files/origin.ts";
 import { prepareAccessFile } from "../../cluster/secrets/access.ts";
 import { addAccess, addStoredAccess } from "../../cluster/backup/location/access.ts";
 import { LOOK_DEADLINE_MS, openBackupStorage, openStorageAt } from "../../cluster/backup/open-storage.ts";
-import { prepareSearch } from "../../cluster/backup/find-backups.ts";
+import { identifyReader, type ReadBackups } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext, HostContext } from "../../cluster/context/context.ts";
 import { listStoreFiles, openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { parseSpecFile, readSpecText } from "../../cluster/config/spec-file.ts";
@@ -28,7 +28,7 @@ import { openScratch } from "../../support/scratch-folder.ts";
 import { Secret } from "../../support/secret.ts";
 import { type SurveyedClaim, surveyClaims } from "../../cluster/backup/volumes/selection.ts";
 import { SCHEDULE_FILES, settingsShape } from "../../formats/backup/schedule.ts";
-import { type ClaimSearch, type LiveBackups, searchBackups } from "./live-backups.ts";
+import { type ClaimSearch, searchBackups } from "./live-backups.ts";
 
 export interface AccessFiles {
   readonly file: string;
@@ -40,7 +40,7 @@ export interface LiveCluster {
   readonly claims?: readonly SurveyedClaim[] | undefined;
   /** Why the claims are unknown. It is published, so it has no addresses. */
   readonly reason?: string;
-  readonly backups?: LiveBackups | undefined;
+  readonly backups?: ReadBackups | undefined;
   /** The cluster's name, and the folders that its Flux applies. */
   readonly names?: readonly string[];
 }
@@ -144,6 +144,7 @@ const scheduleShape = settingsShape.pick({
   sftp: true,
   selection: true,
   hypervisor: true,
+  lineage: true,
 });
 
 async function readCluster(
@@ -190,13 +191,13 @@ async function listConfigured(
   folder: string,
   given: Promise<Secret> | undefined,
   wanted: ClaimSearch,
-): Promise<LiveBackups> {
+): Promise<ReadBackups> {
   if (given !== undefined) await assertSameCluster(own, await given);
   const context = { ...(await addStoredAccess(own, openSecretStore(own))), folder };
   const storage = openBackupStorage(context, undefined, LOOK_DEADLINE_MS);
   const found = await searchBackups(
     { storage, castle: own.castle.name },
-    await prepareSearch(context),
+    await identifyReader(context),
     wanted,
   );
   if (found.backups.length > 0 || !("folder" in storage.location)) return found;
@@ -207,9 +208,9 @@ async function listConfigured(
 
 async function listScheduled(
   context: HostContext,
-  { s3, sftp, place, manifest, hypervisor }: z.infer<typeof scheduleShape>,
+  { s3, sftp, place, manifest, hypervisor, lineage }: z.infer<typeof scheduleShape>,
   wanted: ClaimSearch,
-): Promise<LiveBackups> {
+): Promise<ReadBackups> {
   const access = s3 ?? sftp;
   const storage = openStorageAt(
     access ? addAccess(context, access) : context,
@@ -217,8 +218,7 @@ async function listScheduled(
     context.cwd,
     LOOK_DEADLINE_MS,
   );
-  const reader = { hypervisor, cluster: manifest.cluster };
-  const select = (backups: readonly StoredBackup[]) =>
-    backups.filter(({ origin }) => isSelectable(origin, reader));
-  return searchBackups({ storage, castle: manifest.castle }, { reader, now: context.now(), select }, wanted);
+  const { cluster, castle } = manifest;
+  const origin = addLineage({ cluster, hypervisor, lineage: lineage?.id, parent: lineage?.parent });
+  return searchBackups({ storage, castle }, readAs(origin), wanted);
 }

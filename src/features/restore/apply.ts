@@ -3,7 +3,10 @@ import { isFailure } from "../../support/errors/failure.ts";
 import { runStep } from "../../support/journal/step.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
-import { withClusterAccess } from "../../cluster/infrastructure/cluster-access.ts";
+import { writeClusterLineage } from "../../cluster/backup/lineage/cluster-record.ts";
+import { chooseRestoredLineage } from "../../cluster/backup/lineage/lineage.ts";
+import { hasEffect } from "../../cluster/infrastructure/effects.ts";
+import { withApiRetry, withClusterAccess } from "../../cluster/infrastructure/cluster-access.ts";
 import { describeConsole } from "../../cluster/infrastructure/console-hint.ts";
 import { readMembers } from "../../cluster/infrastructure/etcd/membership.ts";
 import {
@@ -70,6 +73,7 @@ export async function applyRestore(
       detail: names.length === 0 ? `${store.description} already has them` : `${names.length} restored`,
     };
   });
+  const lineage = await chooseRestoredLineage(run, source.origin, hasEffect(plan.effects, "restart"));
   const clients = await openNodeClients(run, secrets);
   const { nodes, lost, emptyClaims, values } = await removeEtcd(run, clients, source, plan).finally(() =>
     clients.close(),
@@ -89,6 +93,7 @@ export async function applyRestore(
       await markRestoreProgress(run, "volumes");
     });
   const hold = async (api: KubernetesApi) => {
+    await withApiRetry(run, () => writeClusterLineage(api, lineage, run.signal));
     await holdRestoredClaims(run, api, source, lost);
     // After the holds have saved the pods, and before the scheduler places any.
     await removeNodes(api, move.gone, run.signal);

@@ -2,9 +2,15 @@ import type { BackupContents } from "../../formats/backup/contents.ts";
 import { assertRestorable, checkInstalledTalos, findRotated } from "../../cluster/backup/files/restorable.ts";
 import type { EtcdHistory } from "../../clients/etcd/history.ts";
 import { parseBackupName } from "../../formats/backup/file-name.ts";
-import { hasWrongDate } from "../../cluster/backup/files/order.ts";
+import { sortNewestFirst } from "../../formats/backup/order.ts";
+import { type Origin, readOrigin } from "../../formats/backup/origin.ts";
+import { isFromFuture } from "../../cluster/backup/files/clock.ts";
+import { selectBackups } from "../../cluster/backup/files/newest-backups.ts";
+import { readLineage, recallLineage } from "../../cluster/backup/lineage/lineage.ts";
+import { findStaleLocation } from "../../cluster/backup/lineage/stale-location.ts";
+import { describeUsualPlace } from "../../cluster/backup/location/folder.ts";
 import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
-import { type BackupLocation, selectBackups } from "../../cluster/backup/find-backups.ts";
+import { type BackupLocation, identifyReader } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { findInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
 import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
@@ -27,7 +33,7 @@ export async function checkBackup(
   location: BackupLocation,
   contents: BackupContents,
   { allowOld, acceptDataLoss }: { readonly allowOld: boolean; readonly acceptDataLoss: boolean },
-): Promise<{ readonly loss: DataLoss; readonly storage: StorageSource }> {
+): Promise<{ readonly loss: DataLoss; readonly storage: StorageSource; readonly origin: Origin }> {
   const { castle, now, report, signal } = context;
   const store = openSecretStore(context, report);
   return runStep(report, { id: "backup", title: `Backup ${location.name}` }, async () => {
@@ -43,12 +49,22 @@ export async function checkBackup(
       );
     }
     const isRotated = (await findRotated(store, contents.secrets)) !== undefined;
+    // Not the date that 0.6.0 may have corrected, which only gave the order.
+    const taken = parseBackupName(location.name)?.taken ?? new Date(contents.manifest.taken);
+    const own = backups.find(({ name }) => name === location.name);
+    const origin = own?.origin ?? readOrigin(contents);
+    const reader = { ...(await identifyReader(context)), clusters: [contents.manifest.cluster] };
+    const [newest] = selectBackups(backups, reader);
+    const isOutdated =
+      newest !== undefined && newest !== own && sortNewestFirst([own ?? { taken }, newest])[0] === newest;
     assertRestorable(
       { name: location.name, manifest: contents.manifest, identity: clusterIdentity(bundle) },
       {
         castle,
         known: stored && clusterIdentity(isRotated ? bundle : stored),
-        newest: selectBackups(context, backups, contents.manifest.cluster)[0]?.taken,
+        newer: isOutdated
+          ? `there is a newer backup from ${newest.taken.toISOString()}`
+          : await explainStale(context, location),
         now: now(),
         allowOld,
       },
@@ -56,19 +72,31 @@ export async function checkBackup(
     const keys = history.keysAt();
     assertBackupCni(castle, location.name, keys);
     const { loss, live } = await compareWithCluster(context, location.name, contents, history);
-    // Not the corrected date, which only gives the order.
-    const taken = parseBackupName(location.name)?.taken ?? new Date(contents.manifest.taken);
-    const { origin } = backups.find(({ name }) => name === location.name) ?? {};
+    const index = own === undefined ? 0 : backups.indexOf(own);
+    const contradicts = backups.slice(0, index).some((later) => later.taken < taken);
     const storage = {
       keys,
       backup: await readStorageObjects(keys, signal),
       live: live && (await readStorageObjects(live, signal)),
       taken,
-      isDateInDoubt: hasWrongDate({ origin, taken }, now()),
+      isDateInDoubt: contradicts || own?.origin?.taken !== undefined || isFromFuture({ taken }, now()),
       acceptDataLoss,
     };
-    return { loss, storage, detail: `${history.objects} objects from ${contents.manifest.taken}` };
+    return { loss, storage, origin, detail: `${history.objects} objects from ${contents.manifest.taken}` };
   });
+}
+
+/** Says so if this is the usual location, and it lacks the last backup that the cluster remembers. */
+async function explainStale(
+  context: CastleContext,
+  { storage }: BackupLocation,
+): Promise<string | undefined> {
+  if (storage.description !== describeUsualPlace(context)) return undefined;
+  const [store, infrastructure] = [openSecretStore(context), await findInfrastructure(context)];
+  const lineage = infrastructure
+    ? (await recallLineage({ ...context, store, infrastructure })).lineage
+    : await readLineage({ ...context, store });
+  return (await findStaleLocation({ storage, castle: context.castle.name }, lineage))?.message;
 }
 
 async function compareWithCluster(

@@ -1,9 +1,9 @@
 import { groupBy } from "es-toolkit";
 import { listConsistencyNotes } from "../../cluster/backup/files/consistency.ts";
 import type { BackupVolumes, HeldVolume } from "../../formats/backup/contents.ts";
-import { findFullerCopy, listCopies } from "../../cluster/backup/files/copies.ts";
-import { isSelectable } from "../../cluster/backup/files/origin.ts";
-import { findLeftBehind } from "../../cluster/backup/files/retention.ts";
+import { chooseCopy, describeLoss, listUpTo } from "../../cluster/backup/files/choose-copy.ts";
+import { isDeleted, listCopies } from "../../cluster/backup/files/copies.ts";
+import { readAs } from "../../cluster/backup/files/origin.ts";
 import { readOrigin } from "../../formats/backup/origin.ts";
 import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
 import type { BackupLocation } from "../../cluster/backup/find-backups.ts";
@@ -98,24 +98,23 @@ export async function checkVolumes(
   }
 }
 
-/** Names the copies that the owner may prefer: a fuller one, or one of a claim that was excluded or deleted. */
+/** Names the copies that the owner may prefer: one from before a loss, or one of a claim that the backup has left out. */
 async function warnOfOtherCopies(
-  { castle, report }: CastleContext,
+  context: CastleContext,
   { storage, name }: BackupLocation,
   contents: CompletedBackup,
   { held, archived }: Pick<VolumesToRestore, "held" | "archived">,
 ): Promise<void> {
-  const warn = (message: string, hint: string) => report({ type: "warning", message, hint });
+  const warn = (message: string, hint: string) => context.report({ type: "warning", message, hint });
   const { taken, volumes } = contents.manifest;
-  const origin = readOrigin(contents);
-  // After a move, only a backup from the former hosts may have a claim's data.
-  const backups = (await readBackups(storage, castle.name)).filter(
-    (one) => one.origin?.cluster === origin.cluster && isSelectable(one.origin, origin),
-  );
-  const copies = await listCopies(storage, castle.name, backups);
-  for (const volume of held.filter(({ claim }) => findEarlierCopy(contents, claim) === undefined)) {
-    const fuller = findFullerCopy(copies, { ...volume, taken, backup: name, origin });
-    if (fuller !== undefined) warn(fuller.message, fuller.hint);
+  const backups = await readBackups(storage, context.castle.name);
+  const origin = backups.find((one) => one.name === name)?.origin ?? readOrigin(contents);
+  const copies = listUpTo(await listCopies(storage, context.castle.name, backups), { name, origin, taken });
+  const choose = (claim: string) => chooseCopy(copies, readAs(origin), { claim });
+  for (const { claim } of held.filter((one) => findEarlierCopy(contents, one.claim) === undefined)) {
+    const chosen = choose(claim);
+    const loss = chosen && describeLoss(chosen);
+    if (loss !== undefined) warn(loss.message, loss.hint);
   }
   for (const message of new Set(contents.lacking.flatMap(({ warnings = [] }) => warnings)))
     warn(message, "castle backup list");
@@ -123,14 +122,22 @@ async function warnOfOtherCopies(
     ...archived,
     ...(volumes?.held ?? []).flatMap(({ claim, covers = [] }) => [claim, ...covers]),
   ]);
-  for (const copy of findLeftBehind(
-    copies.filter((one) => one.origin?.hypervisor === origin.hypervisor),
-    backups.find((one) => one.name === name),
-  ).filter(({ claim }) => !covered.has(claim)))
-    warn(
-      `This backup lacks ${copy.claim}, which the backup of ${copy.taken} has`,
-      `castle volumes restore ${copy.claim} --from ${copy.backup}`,
-    );
+  const others = copies.filter((one) => one.origin?.lineage === origin.lineage && !covered.has(one.claim));
+  for (const claim of new Set(others.map((one) => one.claim))) {
+    const copy = choose(claim)?.copy;
+    if (
+      copy !== undefined &&
+      copy.decision !== "released" &&
+      !isDeleted(
+        copy,
+        backups.filter((one) => one.name === name),
+      )
+    )
+      warn(
+        `This backup lacks ${claim}, which the backup of ${copy.taken} has`,
+        `castle volumes restore ${claim} --from ${copy.backup}`,
+      );
+  }
 }
 
 function warnOfOmitted(

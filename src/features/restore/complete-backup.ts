@@ -40,13 +40,23 @@ export async function completeBackup(
   const { manifest, snapshot } = contents;
   const read = async () => readLayout(parseHistory(snapshot, name).keysAt(), manifest, context.signal);
   // `checkBackup` reports a damaged snapshot.
-  const claims = listLacking(contents, await read().catch(ignoreFailure));
-  const reader = createCopyReader(context, openSecretStore(context));
+  const unread = listLacking(contents, await read().catch(ignoreFailure));
+  const reader = createCopyReader(context, { store: openSecretStore(context) });
   const open: OpenCopies = async () => {
     const found = await reader(`${storage.description}/${name}`);
     return found && { ...found, copies: found.copies.filter(({ isMissing }) => isMissing !== true) };
   };
-  const lacking = await chooseSnapshots(open, undefined, claims);
+  // A volume without files gives way to an earlier copy if the claim had lost its data.
+  const empty = (manifest.volumes?.held ?? []).filter(({ files }) => files === 0);
+  const emptied = empty.map(({ claim, node, source }) => ({
+    claim,
+    nodes: [node],
+    storageClass: source?.storageClass ?? STORAGE_CLASS,
+  }));
+  const claims = [...unread, ...emptied];
+  const lacking = (await chooseSnapshots(open, undefined, claims)).filter(({ claim, copy }) =>
+    empty.every((one) => one.claim !== claim || (copy?.files ?? 0) > 0),
+  );
   const supplied = claims.flatMap((one) => {
     const { copy } = lacking.find(({ claim }) => claim === one.claim) ?? {};
     return copy === undefined ? [] : { ...one, copy };
@@ -62,7 +72,7 @@ export async function completeBackup(
     supplied.every((one) => one.claim !== claim);
   const volumes = {
     ...own,
-    held: [...own.held, ...added],
+    held: [...own.held.filter(isStillLacking), ...added],
     missing: own.missing.filter(isStillLacking),
     foreign: own.foreign.filter(isStillLacking),
   };

@@ -51,7 +51,7 @@ export function toDataLoss({ added, changed, missing }: Difference): DataLoss {
 
 /** Objects that a cluster rewrites all the time: losing them does no harm. */
 const TRANSIENT_OBJECTS =
-  /^\/registry\/(?:events|leases|masterleases|peerserverleases|ranges|minions|csinodes|endpointslices|services\/endpoints|certificatesigningrequests|apiregistration\.k8s\.io)\//;
+  /^\/registry\/(?:events|leases|masterleases|peerserverleases|ranges|minions|csinodes|endpointslices|services\/endpoints|certificatesigningrequests|apiregistration\.k8s\.io)\/|^\/registry\/configmaps\/kube-system\/castle-backups$/;
 
 /** /registry/configmaps/default/canary → configmaps/default/canary */
 function objectNames(keys: readonly string[]): readonly string[] {

@@ -3,7 +3,7 @@ import { dirname, relative, resolve } from "node:path";
 import type { BackupContents } from "../../formats/backup/contents.ts";
 import { type ProxmoxOptions, readProxmoxToken, refitSpec } from "../../clients/machines/providers.ts";
 import { parseBackupName } from "../../formats/backup/file-name.ts";
-import { describeOrigin, isSameOrigin } from "../../cluster/backup/files/origin.ts";
+import { describeOrigin } from "../../cluster/backup/files/origin.ts";
 import { nameHypervisor, nameProxmox, readOrigin } from "../../formats/backup/origin.ts";
 import { readBackups, type StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
 import { openStoredBackup } from "../../cluster/backup/files/rotated-secrets.ts";
@@ -107,7 +107,7 @@ async function findWithoutSpec(context: HostContext, backup: string, from: strin
   if (backup !== "newest") return found(backup);
   const names = new Set((await storage.list()).flatMap(({ name }) => parseBackupName(name)?.castle ?? []));
   const lists = await Promise.all([...names].map((castle) => readBackups(storage, castle, 0)));
-  const candidates = lists.map((all) => listCandidates(all, context.now()));
+  const candidates = lists.map((all) => listCandidates(all));
   const newest = candidates.flatMap(([first]) => first?.name ?? []);
   if (newest[0] !== undefined && newest.length === 1) {
     warnOfOtherOrigin(context, candidates.flat());
@@ -125,7 +125,8 @@ async function findWithoutSpec(context: HostContext, backup: string, from: strin
 /** A repaired host starts its former cluster, whose schedule then writes the newest backups, with old data. */
 function warnOfOtherOrigin({ report }: HostContext, [newest, ...older]: readonly StoredBackup[]): void {
   const { name, origin } = newest ?? {};
-  const other = origin && older.find((one) => one.origin !== undefined && !isSameOrigin(one.origin, origin));
+  const other =
+    origin && older.find((one) => one.origin !== undefined && one.origin.lineage !== origin.lineage);
   if (origin === undefined || other?.origin === undefined) return;
   report({
     type: "warning",

@@ -33,11 +33,13 @@ import {
   surveyNodes,
   surveyStoppedLab,
 } from "./survey-nodes.ts";
+import type { Origin } from "../../formats/backup/origin.ts";
 import { hasEtcdPartition, listEtcdPartitions, type Wipes } from "./wipe-partition.ts";
 
 /** A backup that has been checked. */
 export interface RestoreSource {
   readonly contents: BackupContents;
+  readonly origin: Origin;
   readonly volumes: VolumesToRestore | undefined;
   readonly storage: StorageSource;
   readonly layout: VolumeLayout;

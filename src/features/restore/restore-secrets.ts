@@ -35,7 +35,8 @@ export async function restoreSecrets(
   const isBehind = (await readGeneration(backup)) > (await readGeneration(store));
   const lost = await Promise.all(
     [...secrets].map(async ([name, secret]) => {
-      if (!isSecretName(name)) return [];
+      // The restored cluster may get another lineage than the backup has.
+      if (!isSecretName(name) || name === "backup-lineage") return [];
       const isReplaced = isBehind && ROTATED_KEYS.test(name);
       const isDue =
         name === "talos-secrets" ? rotated !== "store" : isReplaced || (await store.get(name)) === undefined;

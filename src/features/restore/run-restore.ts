@@ -111,7 +111,7 @@ async function restoreOpened(host: HostContext, opened: OpenedRestore, given: Re
   const { castle, report, signal } = context;
   const options = { ...given, wipe: given.wipe?.map((node) => resolveNodeName(castle, node)) };
   assertWipesControlPlanes(castle, options);
-  const { loss, storage } = await checkBackup(context, location, contents, options);
+  const { loss, storage, origin } = await checkBackup(context, location, contents, options);
   const layout = await readLayout(storage.keys, contents.manifest, signal);
   const move = planRelocation(castle, contents, { storage, layout }, options);
   const volumes = await checkVolumes(context, location, contents, { ...options, moved: move.claims });
@@ -123,6 +123,7 @@ async function restoreOpened(host: HostContext, opened: OpenedRestore, given: Re
   ];
   const source: RestoreSource = {
     contents,
+    origin,
     volumes,
     storage,
     layout,

@@ -6,9 +6,9 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { readProgress, runPhase, saveProgress } from "./progress.ts";
 import { readFormerKeys } from "../../clients/secrets/former-keys.ts";
-import { requireSecret } from "../../clients/secrets/require-secret.ts";
 import { Secret } from "../../support/secret.ts";
-import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
+import { readLineage } from "../../cluster/backup/lineage/lineage.ts";
+import { known } from "../../spec/known.ts";
 import { addPassword, removePasswords } from "../../cluster/backup/volumes/passwords.ts";
 import {
   describeRepository,
@@ -92,8 +92,7 @@ export const volumeBackupKeyRotation: Rotation = {
     // The first scheduled backup may have created the repository in the meantime.
     await addPassword(local, repository, old);
     await recordSecrets(context, run, ["volumes-key", "former-volumes-keys"]);
-    const cluster = clusterIdentity(await requireSecret(run, "talos-secrets")).id;
-    const session = { repository, writer: { cluster, hypervisor: nameHypervisor(run.castle) } };
+    const session = { repository, writer: known(await readLineage(run)).id };
     // A backup that failed in a full location has left its lock.
     const checks = {
       hasEnded: async () => !(await readWriters(session)).isRunning,

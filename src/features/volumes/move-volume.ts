@@ -3,6 +3,7 @@ import { posix } from "node:path";
 import { createFolderStorage } from "../../clients/storage/folder.ts";
 import { checkPlacement } from "../../cluster/backup/restore/placement.ts";
 import { findVolume, type Overview, type Volume } from "../../cluster/backup/volumes/overview.ts";
+import { markFilled } from "../../cluster/backup/volumes/backup-lock.ts";
 import { runRestic } from "../../cluster/backup/volumes/restic.ts";
 import { buildRestoreArguments } from "../../cluster/backup/restore/open-repository.ts";
 import { type VolumeAccess, withWorkloadsStopped } from "../../cluster/backup/volumes/stop-workloads.ts";
@@ -141,6 +142,7 @@ async function applyMove(access: VolumeAccess, move: Move, scratchParent: string
     if (source.node !== to) {
       await bindVolume(api, source, signal);
       await copyData(access, move, scratchParent);
+      await markFilled(api, target, signal);
       await retireData(api, source, signal);
       await swapIncoming(api, target, signal);
     }

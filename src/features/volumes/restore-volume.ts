@@ -1,6 +1,6 @@
 import { find } from "../../clients/kubernetes/model/read.ts";
 import { PersistentVolumeClaims } from "../../clients/kubernetes/model/storage.ts";
-import { awaitCopy, endWaiting } from "../../cluster/backup/files/awaited-copies.ts";
+import { awaitCopy, endWaiting } from "../../cluster/backup/files/mark-copies.ts";
 import { listConsistencyNotes } from "../../cluster/backup/files/consistency.ts";
 import { cancelRestore, planCancellation } from "../../cluster/backup/restore/cancel-restore.ts";
 import { openVolumeRepository } from "../../cluster/backup/restore/open-repository.ts";
@@ -17,6 +17,8 @@ import { listStoppablePods, type VolumeAccess } from "../../cluster/backup/volum
 import { noteRestores } from "../../cluster/backup/restore/backup-copies.ts";
 import type { ChangeFlags } from "../../cluster/change/change.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
+import { requireInfrastructure } from "../../cluster/hypervisor/infrastructure.ts";
+import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { assertHasStorage } from "../../cluster/backup/volumes/inspect-volumes.ts";
 import { type Effect, isOverwritten } from "../../cluster/infrastructure/effects.ts";
 import { isSameClaim } from "../../cluster/volumes/names.ts";
@@ -68,8 +70,18 @@ export async function restoreVolume(
       isForAnyClass: true,
       plan: async (access, overview) => {
         const present = listVolumes(overview).map(({ claim }) => claim);
+        const run = {
+          ...context,
+          store: openSecretStore(context),
+          infrastructure: await requireInfrastructure(context),
+        };
         // Once, so that a newer backup does not replace the one that the user has agreed to.
-        const backup = await (opening ??= findClaimBackup(context, name, { from, backup: wanted }, present));
+        const backup = await (opening ??= findClaimBackup(
+          context,
+          name,
+          { from, backup: wanted, run },
+          present,
+        ));
         const request = { ...backup, ...target };
         const method = (await isFolderRestore(access, overview, request))
           ? planFolder(context, overview, request)
@@ -77,7 +89,7 @@ export async function restoreVolume(
         const { claim, claims, place, replaced, effects } = method;
         const pods = [...new Set((await listStoppablePods(access, claims)).map(({ pod }) => pod))];
         const { source } = backup;
-        const copies = await checkSources(context, backup, effects);
+        const copies = await checkSources(backup, effects);
         const notes = [...(method.notes ?? []), ...listConsistencyNotes(copies)];
         const state = `the backup${claim === source.claim ? "" : ` of ${source.claim}`} taken at ${source.taken} (${formatBytes(source.bytes)})`;
         const names = claims.map(formatClaim).filter((one) => isOverwritten(effects, one));

@@ -1,8 +1,7 @@
 import type { Warning } from "../../support/journal/warnings.ts";
 import type { PersistentVolumeClaim } from "../../clients/kubernetes/model/storage.ts";
-import type { StoredCopy } from "../../cluster/backup/files/copies.ts";
+import { chooseCopy } from "../../cluster/backup/files/choose-copy.ts";
 import { MIN_BYTES } from "../../cluster/backup/files/data-loss.ts";
-import type { StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
 import { findClaimState } from "../../cluster/backup/volumes/claim-states.ts";
 import {
   listFolders,
@@ -12,7 +11,7 @@ import {
 } from "../../cluster/backup/volumes/overview.ts";
 import { isExcluded, surveyClaims, type SurveyedClaim } from "../../cluster/backup/volumes/selection.ts";
 import { addStoredAccess } from "../../cluster/backup/location/access.ts";
-import { listWithinTimeout } from "../../cluster/backup/find-backups.ts";
+import { listWithinTimeout, type ReadBackups } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { inspectVolumes } from "../../cluster/backup/volumes/inspect-volumes.ts";
@@ -31,8 +30,7 @@ interface Sources {
   readonly surveyed: readonly SurveyedClaim[];
   readonly selection: VolumeSelection | undefined;
   /** Undefined if they cannot be listed. */
-  readonly backups: readonly StoredBackup[] | undefined;
-  readonly copies: readonly StoredCopy[];
+  readonly backups: ReadBackups | undefined;
 }
 
 const FORMER_FOLDER = "the claim now has a volume of another class, and backups now copy only that";
@@ -63,8 +61,7 @@ export async function reportVolumes(context: CastleContext): Promise<VolumeRepor
     })),
     addStoredAccess(context, openSecretStore(context)).then(listWithinTimeout),
   ]);
-  const { backups, copies } = "unreachable" in stored ? { backups: undefined, copies: [] } : stored;
-  const sources = { overview, surveyed, selection, backups, copies };
+  const sources = { overview, surveyed, selection, backups: "unreachable" in stored ? undefined : stored };
   const volumes = listVolumes(overview);
   const others = (overview.otherClaims ?? []).map((claim) => buildOtherRow(claim, sources));
   const rows = volumes
@@ -105,7 +102,7 @@ export async function reportVolumes(context: CastleContext): Promise<VolumeRepor
   return { volumes: rows, hostFolders, disks, warnings, hasFindings: findings.length > 0 };
 }
 
-function buildRows(volume: Volume, { surveyed, selection, backups, copies }: Sources): readonly VolumeRow[] {
+function buildRows(volume: Volume, { surveyed, selection, backups }: Sources): readonly VolumeRow[] {
   const { state, requested, pods, volumes, boundNode } = volume;
   const own = { claim: formatClaim(volume.claim), storageClass: STORAGE_CLASS };
   const bound = requested === undefined ? undefined : surveyed.find(({ claim }) => claim === own.claim);
@@ -117,11 +114,10 @@ function buildRows(volume: Volume, { surveyed, selection, backups, copies }: Sou
     : findClaimState(
         bound ?? { ...own, choice: isExcluded(own, selection) ? "excluded" : "included" },
         backups,
-        copies,
       );
   const folders =
     volumes.length > 0 ? volumes : [listFolders(volume).at(-1) ?? { node: boundNode, bytes: undefined }];
-  const { diskBytes = 0 } = copies.find(({ claim }) => claim === own.claim) ?? {};
+  const { diskBytes = 0 } = (backups && chooseCopy(backups.copies, backups.reader, own)?.current) ?? {};
   const isEmptied = (bytes = diskBytes) => diskBytes >= MIN_BYTES && bytes < diskBytes / 2;
   return folders.map(({ node, bytes }) => ({
     ...protection,
@@ -143,7 +139,7 @@ function buildRows(volume: Volume, { surveyed, selection, backups, copies }: Sou
 /** A claim that is not bound has no data to protect, but a backup may have its earlier data. */
 function buildOtherRow(
   { metadata, spec, status }: PersistentVolumeClaim,
-  { overview, surveyed, backups, copies }: Sources,
+  { overview, surveyed, backups }: Sources,
 ): VolumeRow {
   const claim = formatClaim(metadata);
   const bound = surveyed.find((one) => one.claim === claim);
@@ -155,10 +151,10 @@ function buildOtherRow(
     if (bound === undefined) return status.phase === "Lost" ? "missing" : "pending";
     return pods.length > 0 ? "in-use" : "unused";
   };
-  const earlier = findClaimState({ claim, choice: "included" }, backups, copies);
+  const earlier = findClaimState({ claim, choice: "included" }, backups);
   return {
     claim,
-    ...(bound === undefined ? earlier.backup && earlier : findClaimState(bound, backups, copies)),
+    ...(bound === undefined ? earlier.backup && earlier : findClaimState(bound, backups)),
     storageClass: spec.storageClassName ?? "",
     state: findState(),
     requested: spec.resources.requests.storage,

@@ -26,6 +26,15 @@ const consistencyShape = z
 
 export type Consistency = z.infer<typeof consistencyShape>;
 
+export const birthsShape = z
+  .object({ folder: z.int(), oldest: z.int().optional(), youngest: z.int().optional() })
+  .meta({
+    description:
+      "The volume's identity: when its top folder, its oldest file, and its youngest file were created, in Unix milliseconds. Absent if that is unknown",
+  });
+
+export type Births = z.infer<typeof birthsShape>;
+
 export const heldShape = z.object({
   claim,
   node: z.string(),
@@ -48,6 +57,8 @@ export const heldShape = z.object({
     .string()
     .optional()
     .meta({ description: "ID of the snapshot that was restored to this disk" }),
+  births: birthsShape.optional(),
+  filledAt: z.int().optional().meta({ description: "When castle last filled this volume, in Unix seconds" }),
 });
 
 export const saveShape = z
@@ -82,10 +93,9 @@ export const volumesShape = z.object({
     )
     .meta({ description: "Volumes that were not selected for the backup" }),
   disks: z.array(z.string()).meta({ description: "IDs of the data disks that were backed up completely" }),
-  restored: z
-    .array(z.string())
-    .optional()
-    .meta({ description: "IDs of the snapshots that had been restored to those disks" }),
+  restored: z.array(z.string()).optional().meta({
+    description: "IDs of the snapshots that 0.6.0 or an earlier release had restored to those disks",
+  }),
   withoutApi: z.boolean().optional().meta({
     description: "The Kubernetes API did not respond, so the backup cannot create the claims again",
   }),

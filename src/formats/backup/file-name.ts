@@ -21,7 +21,7 @@ export function parseBackupName(file: string): BackupName | undefined {
   return { castle, taken: new Date(iso) };
 }
 
-/** Written next to the backup once it has been verified. */
+/** Written next to the backup when it is verified, or fails that. */
 export function proofFileName(file: string): string {
   return `${file}.proof.json`;
 }
@@ -34,6 +34,11 @@ export function volumesFileName(file: string): string {
 /** Next to the backup: who wrote it. */
 export function originFileName(file: string): string {
   return `${file}.origin.json`;
+}
+
+/** An empty file next to a lineage's newest backup, if a wrong clock has given another one a later name. */
+export function newestFileName(file: string): string {
+  return `${file}.newest.json`;
 }
 
 /**

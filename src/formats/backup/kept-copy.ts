@@ -1,35 +1,78 @@
 import { z } from "zod";
+import { DAY_MS } from "../../support/units.ts";
 import { heldShape } from "./contents.ts";
-import { originShape } from "./origin.ts";
+import { addLineage, deriveLineage, storedOriginShape } from "./origin.ts";
 
 /* NAME.kept, next to the backups, has a file for each snapshot that retention treats differently from its backup. */
 
-export const keptCopyShape = heldShape.extend({
+const recordShape = heldShape.extend({
   /** ISO 8601. */
   taken: z.iso.datetime(),
   /** The file name of the backup that took it. That file may be deleted. */
   backup: z.string(),
-  origin: originShape.or(z.undefined()),
-  /** The time of the first backup in which the claim had lost most of this data. */
+  origin: storedOriginShape.transform(addLineage).or(z.undefined()),
+  /** The time of the first backup in which the claim had lost this data. */
   lostAt: z.iso.datetime().optional(),
-  /** The same for a claim that has shrunk by less. */
-  shrunkAt: z.iso.datetime().optional(),
-  /** `replaced`: the owner has restored an older copy over this data. `released`: it expires with its backup. */
+  /** The lineage of that backup; by default the snapshot's own. */
+  lostIn: z.string().optional(),
+  /** The claim was on a new or wiped volume. Otherwise, only the sizes showed the loss. */
+  isWiped: z.boolean().optional(),
+  /** `replaced`: the owner has restored another copy over this data. `released`: it expires with its backup. */
   decision: z.enum(["replaced", "released"]).optional(),
-  /** The claims to which a restore of it has begun, and not ended, and those from `nameMoved` that lack its data. */
+  /** The claims to which a restore of it has begun, and not ended. */
   awaitedBy: z.array(z.string()).optional(),
-  /** As in its backup's origin. */
-  isMisdated: z.boolean().optional(),
+  /** From `keepAsBefore`. */
+  keptUntil: z.iso.datetime().optional(),
 });
 
 /** One snapshot of a claim. */
-export interface StoredCopy extends Readonly<z.infer<typeof keptCopyShape>> {
+export interface StoredCopy extends Readonly<z.infer<typeof recordShape>> {
   /** The repository lacks the snapshot. */
   readonly isMissing?: boolean;
   /** Its backup has another name now, or only its list is left. That list keeps the snapshot. */
   readonly isRenamed?: boolean;
+  /** It did not pass the last verification of its backup. */
+  readonly hasFailed?: boolean;
 }
+
+export const keptCopyShape = recordShape.extend({ shrunkAt: z.iso.datetime().optional() }).transform(migrate);
+
+/** Why a snapshot stays when its backup expires. */
+export const KEEP_REASONS = ["loss", "restore", "last", "earlier-release", "tier"] as const;
 
 export const keptFolder = (castle: string): string => `${castle}.kept`;
 export const keptFileName = (castle: string, { snapshot }: StoredCopy): string =>
   `${keptFolder(castle)}/${encodeURIComponent(snapshot)}.json`;
+
+const FOREVER = "9999-01-01T00:00:00.000Z";
+const add90Days = (time: Date | string) => new Date(new Date(time).getTime() + 90 * DAY_MS).toISOString();
+
+/** 0.6.0 wrote `shrunkAt` for a claim that had shrunk, and "CLAIM on HYPERVISOR" for one that had moved without its data. */
+function migrate({
+  shrunkAt,
+  ...record
+}: z.infer<typeof recordShape> & { readonly shrunkAt?: string | undefined }): StoredCopy {
+  const { origin, taken, lostAt, decision, awaitedBy = [] } = record;
+  const hypervisor = awaitedBy.map((entry) => entry.split(" on ")[1]).find(Boolean);
+  const claims = awaitedBy.filter((entry) => !entry.includes(" on "));
+  return {
+    ...record,
+    ...(shrunkAt && { keptUntil: lostAt && decision === "replaced" ? FOREVER : add90Days(shrunkAt) }),
+    ...(origin && hypervisor && { lostAt: taken, lostIn: deriveLineage({ ...origin, hypervisor }) }),
+    awaitedBy: claims.length === 0 ? undefined : claims,
+  };
+}
+
+interface LaterBackups {
+  /** One of them has read the snapshot's disk, or a volume to which castle has restored the data. */
+  readonly isSuperseded: boolean;
+  /** The claim has lost more than 10% since. */
+  readonly hasShrunk: boolean;
+}
+
+/** Until when a snapshot of 0.6.0 or an earlier release stays because 0.6.0 would have kept it. */
+export function keepAsBefore(copy: StoredCopy, later: LaterBackups, now: Date): string | undefined {
+  if (copy.origin?.counter !== undefined) return undefined;
+  if (!later.isSuperseded || copy.keptUntil === FOREVER) return FOREVER;
+  return later.hasShrunk ? (copy.keptUntil ?? add90Days(now)) : undefined;
+}

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { JOB_RECEIVERS } from "../../spec/receivers.ts";
 import { accessShape, sftpAccessShape } from "../secrets/backup-access.ts";
+import { lineageShape } from "./lineage.ts";
 
 /* The Secret of the backup schedule, and the part of it that the secret store has as `backup-settings`. */
 
@@ -18,18 +19,26 @@ const receiverShape = z.object({
 });
 export type JobReceiver = z.infer<typeof receiverShape>;
 
+const rule = z.int().exactOptional();
+const retentionShape = z.object({ count: rule, days: rule, daily: rule, weekly: rule, monthly: rule });
+
+/** `keep`, `keepDays`, `keepDaily`, `keepWeekly`, and `keepMonthly` of castle.yaml. */
+export type Retention = Readonly<z.infer<typeof retentionShape>>;
+
 export const settingsShape = z.object({
   manifest: z.object({ castle: z.string(), cluster: z.string(), authority: z.string(), talos: z.string() }),
   place: z.string(),
   /** One of these two, depending on `place`. */
   s3: accessShape.omit({ authority: true }).optional(),
   sftp: sftpAccessShape.optional(),
-  retention: z.object({ count: z.int().exactOptional(), days: z.int().exactOptional() }),
+  retention: retentionShape,
   /** One or more, separated by spaces. */
   recipient: z.string(),
   /** Those that a rotation has replaced. */
   formerRecipients: z.array(z.string()).optional(),
   hypervisor: z.string().default(""),
+  /** For a cluster that has no record of its own. */
+  lineage: lineageShape.optional(),
   volumesKey: z.string().optional(),
   /** The keys of castle.yaml through which a failure is reported. */
   alerts: z.array(z.string()).optional(),
@@ -53,7 +62,7 @@ export const settingsShape = z.object({
 export type ScheduleSettings = z.infer<typeof settingsShape>;
 
 /** Increase this when a CronJob that is already installed would misread what castle writes to the location. */
-export const SCHEDULE_FORMAT = 1;
+export const SCHEDULE_FORMAT = 2;
 
 export const protectionShape = settingsShape
   .pick({

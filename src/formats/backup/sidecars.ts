@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { type BackupVolumes, saveShape } from "./contents.ts";
 import { originFileName, volumesFileName } from "./file-name.ts";
-import { originShape } from "./origin.ts";
+import { addLineage, type Origin, storedOriginShape } from "./origin.ts";
 
 /* The unencrypted files next to a backup: its origin, its volumes, and its verification. */
 
@@ -32,29 +32,38 @@ export const proofShape = z.object({
 /** The record of a successful verification. */
 export type Proof = Readonly<z.infer<typeof proofShape>>;
 
+/** Takes the place of the proof after a verification has failed. `claims` are those whose data did not pass. */
+export const failureShape = z.object({ failedAt: z.iso.datetime(), claims: z.array(z.string()) });
+export type FailedVerification = Readonly<z.infer<typeof failureShape>>;
+
 /**
  * Precedes the cluster ID in the origin file of a pinned backup. A schedule or a second computer that knows nothing of pins
  * takes the backup for another cluster's, and so keeps it too.
  */
 const PINNED = "pinned:";
 
-export const originFileShape = originShape
+export const originFileShape = storedOriginShape
   .extend({
     hasVolumes: z.boolean(),
-    /** The date of the last backup of an earlier release that its writer found. Those releases do not set it. */
+    /** Only 0.6.0 has set it. */
     lastUnchecked: z.iso.datetime().optional(),
-    /** Replaces the time in its name, which was in the future when a later backup began. */
+    /** 0.6.0 has replaced the time in the backup's name with this one, because a later backup had an earlier time. */
     taken: z.iso.datetime().optional(),
-    /** With `taken`: its place among the backups before that time is unknown. */
-    isMisdated: z.boolean().optional(),
     /** As in its list of volumes, which takes another request. */
     save: saveShape.optional(),
   })
-  .transform((origin): typeof origin & { readonly isPinned?: boolean } =>
-    origin.cluster.startsWith(PINNED)
-      ? { ...origin, cluster: origin.cluster.slice(PINNED.length), isPinned: true }
-      : origin,
+  .transform((origin): typeof origin & Origin & { readonly isPinned?: boolean } =>
+    addLineage(
+      origin.cluster.startsWith(PINNED)
+        ? { ...origin, cluster: origin.cluster.slice(PINNED.length), isPinned: true }
+        : origin,
+    ),
   );
+
+/** Whether 0.5.0 or an earlier release may have written the backup. */
+export function isFromBefore060(origin: NewOrigin | undefined): boolean {
+  return (origin?.counter ?? origin?.lastUnchecked) === undefined;
+}
 
 export type NewOrigin = Omit<z.infer<typeof originFileShape>, "hasVolumes">;
 

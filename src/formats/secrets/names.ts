@@ -41,6 +41,7 @@ const SINGLE_NAMES = [
   "machine-records",
   "backup-credentials",
   "backup-settings",
+  "backup-lineage",
   "backup-recipients",
   "backup-ssh",
   "generation",

@@ -1,18 +1,16 @@
-import { formatBytes } from "../../../support/format.ts";
-import type { HeldVolume } from "../../../formats/backup/contents.ts";
-import { findLastFull, hasShrunk, nameData } from "./data-loss.ts";
-import { readRecords, writeRecord } from "./kept-copies.ts";
-import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
-import { isSameOrigin } from "./origin.ts";
-import type { Origin } from "../../../formats/backup/origin.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
-import { isReplaced, readBackups, readFileless, type StoredBackup } from "./stored-backups.ts";
-import type { HintedMessage } from "../../../support/errors/castle-error.ts";
+import type { BackupContents, HeldVolume } from "../../../formats/backup/contents.ts";
+import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
+import { sortNewestFirst } from "../../../formats/backup/order.ts";
+import type { Origin } from "../../../formats/backup/origin.ts";
 import { repositoryFolder } from "../../../formats/backup/repository.ts";
+import { formatBytes } from "../../../support/format.ts";
+import { readRecords } from "./kept-copies.ts";
+import { isReplaced, readFileless, type StoredBackup } from "./stored-backups.ts";
 
 export type { StoredCopy };
 
-/** The volumes of these backups, and the snapshots kept on their hypervisors, also under a former cluster ID. Newest first. */
+/** The snapshots of these backups, and all that are kept apart from theirs. Newest first. */
 export async function listCopies(
   storage: BackupStorage,
   castle: string,
@@ -24,137 +22,70 @@ export async function listCopies(
     storage.list(`${repositoryFolder(castle)}/snapshots`),
   ]);
   const stored = new Set(files.map(({ name }) => name));
-  const kept = records.filter(
-    (copy) =>
-      copy.origin !== undefined &&
-      backups.some(
-        ({ origin }) => origin?.hypervisor === copy.origin?.hypervisor || isLackedAt(copy, origin),
-      ),
-  );
+  const names = new Set(backups.map(({ name }) => name));
   // A renamed backup may have the last full copy. If the newest one is gone, the owner may have deleted it on purpose.
-  const renamed = mergeCopies(fileless.filter((one) => !isReplaced(one))).filter(
-    ({ backup, origin, snapshot, taken }) =>
-      stored.has(snapshot) &&
-      backups.every(({ name }) => name !== backup) &&
-      backups.some(
-        (one) => origin !== undefined && isSameOrigin(one.origin, origin) && one.taken.toISOString() > taken,
-      ),
-  );
+  const isFollowed = (one: StoredBackup) =>
+    sortNewestFirst([one, ...backups.filter(({ origin }) => origin?.lineage === one.origin?.lineage)])[0] !==
+    one;
+  const renamed = mergeCopies(
+    fileless.filter((one) => !names.has(one.name) && !isReplaced(one) && isFollowed(one)),
+  ).filter(({ snapshot }) => stored.has(snapshot));
+  const renamedIds = new Set(renamed.map(({ snapshot }) => snapshot));
+  const failures = new Map(backups.map(({ name, failure }) => [name, failure?.claims]));
   return mergeCopies(
     backups.filter((one) => !isReplaced(one)),
-    [...renamed, ...kept],
+    [...renamed, ...records],
   ).map((copy) => ({
     ...copy,
     ...(!stored.has(copy.snapshot) && { isMissing: true }),
-    ...(renamed.some(({ snapshot }) => snapshot === copy.snapshot) && { isRenamed: true }),
+    ...(renamedIds.has(copy.snapshot) && { isRenamed: true }),
+    ...(failures.get(copy.backup)?.includes(copy.claim) === true && { hasFailed: true }),
   }));
 }
 
-/** Newest first. */
+export interface ListedBackup extends Pick<StoredBackup, "name" | "taken" | "volumes"> {
+  readonly origin?: Origin | undefined;
+}
+
+/** Newest first. A record takes the place of the entry in its backup's list. */
 export function mergeCopies(
-  backups: readonly (Pick<StoredBackup, "name" | "taken" | "volumes"> & {
-    readonly origin?: (Origin & Pick<StoredCopy, "isMisdated">) | undefined;
-  })[],
+  backups: readonly ListedBackup[],
   records: readonly StoredCopy[] = [],
 ): readonly StoredCopy[] {
   const listed = backups.flatMap(({ name: backup, taken, origin, volumes }) => {
-    const about = {
-      taken: taken.toISOString(),
-      backup,
-      origin,
-      ...(origin?.isMisdated && { isMisdated: true }),
-    };
+    const about = { taken: taken.toISOString(), backup, origin };
     return (volumes?.held ?? []).map((held) => ({ ...held, ...about }));
   });
   const copies = new Map([...listed, ...records].map((copy) => [`${copy.backup} ${copy.claim}`, copy]));
-  return [...copies.values()].toSorted((one, other) => other.taken.localeCompare(one.taken));
+  return sortNewestFirst([...copies.values()]);
 }
 
-export interface FullerCopy extends HintedMessage {
-  readonly copy: StoredCopy;
+/** Replaces the backup's entries with those of its own list, which, unlike the one next to it, is authenticated. */
+export function authenticate(
+  copies: readonly StoredCopy[],
+  { name, origin }: Pick<ListedBackup, "name" | "origin">,
+  { manifest: { taken, volumes } }: BackupContents,
+): readonly StoredCopy[] {
+  const marks = new Map(copies.flatMap((copy) => (copy.backup === name ? [[copy.snapshot, copy]] : [])));
+  const own = (volumes?.held ?? []).map((held) => ({
+    ...marks.get(held.snapshot),
+    ...held,
+    taken,
+    backup: name,
+    origin,
+  }));
+  return sortNewestFirst([...own, ...copies.filter(({ backup }) => backup !== name)]);
 }
 
-/** The last full copy of the claim, if `chosen` has lost most of its data and the owner has not released it. */
-export function findFullerCopy(copies: readonly StoredCopy[], chosen: StoredCopy): FullerCopy | undefined {
-  const older = copies.filter((one) => nameData(one) === nameData(chosen) && one.taken < chosen.taken);
-  const copy = findLastFull([{ ...chosen, isMissing: false }, ...older]);
-  return (
-    copy && {
-      copy,
-      message: `${chosen.claim} has lost most of its data: the backup of ${chosen.taken} has ${describeSize(chosen)}, and that of ${copy.taken} has ${describeSize(copy)}`,
-      hint: `castle volumes restore ${copy.claim} --from ${copy.backup} (this replaces the claim's current files; --as NAME keeps them)`,
-    }
-  );
-}
-
-export interface DataLoss {
-  readonly claim: string;
-  readonly message: string;
-  readonly hint: string;
-}
-
-/** The entry in `awaitedBy` for a claim that has moved to other hosts without the copy's data. */
-export function nameMoved(copy: HeldVolume, { hypervisor }: Origin): string {
-  return `${nameData(copy)} on ${hypervisor}`;
-}
-
-export function isLackedAt(copy: StoredCopy, origin: Origin | undefined): boolean {
-  return origin !== undefined && copy.awaitedBy?.includes(nameMoved(copy, origin)) === true;
-}
-
-/**
- * The copies that the owner can release: those of the same cluster, those from which its data comes if it has a new
- * cluster ID, and those that it has lacked since a move.
- */
-export function selectHistory(copies: readonly StoredCopy[], newest: StoredCopy): readonly StoredCopy[] {
-  const isOwn = ({ origin, disk, snapshot }: StoredCopy) =>
-    origin !== undefined &&
-    origin.hypervisor === newest.origin?.hypervisor &&
-    (origin.cluster === newest.origin.cluster || disk === newest.disk || snapshot === newest.restoredFrom);
-  return copies.filter((copy) => isOwn(copy) || isLackedAt(copy, newest.origin));
-}
-
-export function findLostCopy(copies: readonly StoredCopy[], newest: StoredCopy): FullerCopy | undefined {
-  return findFullerCopy(selectHistory(copies, newest), newest);
-}
-
-/** `findLostCopy` as a finding, with a hint for the running claim. */
-export function findLoss(copies: readonly StoredCopy[], newest: StoredCopy): DataLoss | undefined {
-  const { claim } = newest;
-  const found = findLostCopy(copies, newest);
-  return (
-    found && {
-      claim,
-      message: found.message,
-      hint: `${found.hint}, then castle backup; or, if the data was removed on purpose: castle backup prune --release ${found.copy.claim}`,
-    }
-  );
-}
-
-export function listLosses(copies: readonly StoredCopy[], backup: string | undefined): readonly DataLoss[] {
-  return copies.flatMap((copy) => (copy.backup === backup && findLoss(copies, copy)) || []);
-}
-
-/**
- * Call this after the owner has restored snapshots to their own claims. If newer copies are larger, they are still kept, but
- * the difference is not reported as a loss. A restored snapshot is no longer released.
- * @param hypervisor of the cluster that has the claim, as in `Origin`
- */
-export async function noteRestore(
-  { storage, castle }: { readonly storage: BackupStorage; readonly castle: string },
-  hypervisor: string,
-  restored: readonly HeldVolume[],
-): Promise<void> {
-  const copies = await listCopies(storage, castle, await readBackups(storage, castle));
-  const sources = copies.filter(({ snapshot }) => restored.some((one) => one.snapshot === snapshot));
-  for (const source of sources.filter(({ decision }) => decision !== undefined))
-    await writeRecord(storage, castle, { ...source, decision: undefined });
-  for (const copy of copies) {
-    const source = sources.find((one) => nameData(one) === nameData(copy) && one.taken < copy.taken);
-    const isOpen = copy.origin?.hypervisor === hypervisor && copy.decision === undefined;
-    if (source !== undefined && isOpen && hasShrunk(source, copy))
-      await writeRecord(storage, castle, { ...copy, decision: "replaced" });
-  }
+/** Whether a later backup has read the copy's disk, and has not found the claim there. */
+export function isDeleted(copy: StoredCopy, backups: readonly StoredBackup[]): boolean {
+  return backups.some((backup) => {
+    const { disks = [], held = [], missing = [], foreign = [] } = backup.volumes ?? {};
+    const named = [...held, ...missing, ...foreign.filter(({ excluded }) => excluded === true)];
+    const isAbsent =
+      disks.includes(copy.disk) && named.every(({ claim = copy.claim }) => claim !== copy.claim);
+    return isAbsent && sortNewestFirst([copy, backup])[0] === backup;
+  });
 }
 
 /** "12 files (2.9 MiB)" */

@@ -1,51 +1,52 @@
+import { maxBy } from "es-toolkit";
 import type { HeldVolume } from "../../../formats/backup/contents.ts";
 import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
-import { measureAge } from "./order.ts";
 
-/* Compares the copies of one claim by their numbers of files and bytes. */
+/* Notices that a claim has lost its data: by the identity of its volume, or by its numbers of files and bytes. */
 
-type Size = Pick<StoredCopy, "files" | "bytes" | "own" | "lostAt">;
+type Size = Pick<HeldVolume, "files" | "bytes">;
 
-/** Below this, the number of files is ignored: SQLite has three while it runs, and one after it has stopped. */
+/** Fewer files say nothing: SQLite has three while it runs and one afterward, and Redis replaces its only one. */
 const MIN_FILES = 10;
 export const MIN_BYTES = 1024 ** 2;
-/** How long a copy is kept for a claim that has shrunk by less than half, in case it goes on shrinking. */
-const SHRINKING_MS = 90 * 24 * 60 * 60 * 1000;
+
+const isTiny = ({ files, bytes }: Size) => files < MIN_FILES && bytes < MIN_BYTES;
+
+/** Also compares what lies outside the folders of other volumes: /media/films must not hide that /media has lost its photos. */
+function isBelow(share: number, now: HeldVolume, before: HeldVolume): boolean {
+  const compare = (is: Size, was: Size) =>
+    is.bytes < was.bytes * share || (was.files >= MIN_FILES && is.files < was.files * share);
+  const [is, was] = [now.own, before.own];
+  // A folder that another volume has just taken over is no loss.
+  const isComparable =
+    was !== undefined && is?.except.every((folder) => was.except.includes(folder)) === true;
+  return compare(now, before) || (isComparable && (!isTiny(was) || is.bytes === 0) && compare(is, was));
+}
+
+/** A tiny volume counts only if it is now empty. */
+export function hasLostMost(now: HeldVolume, before: HeldVolume): boolean {
+  return isBelow(0.5, now, before) && (!isTiny(before) || now.bytes === 0);
+}
+
+export const hasShrunk = (now: HeldVolume, before: HeldVolume): boolean => isBelow(0.9, now, before);
 
 /**
- * The totals, and what lies outside the folders of other volumes: the films in /media/films must not hide that /media has
- * lost its photos. A folder that another volume has just taken over is no loss.
+ * Whether the claim is on a new or wiped volume that castle did not fill. A volume is new if it has another top folder,
+ * and wiped if none of its files is left. For example, PostgreSQL creates as many files again, but all of them are younger.
  */
-function pairSizes(now: Size, before: Size): readonly (readonly [now: Size, before: Size])[] {
-  const totals = [now, before] as const;
-  const { own, lostAt } = before;
-  if (own === undefined) return [totals];
-  const hasSameFolders = now.own?.except.every((folder) => own.except.includes(folder)) === true;
-  // A known loss does not end when the other volumes are deleted, and leave their files.
-  const ownNow = now.own ?? {
-    files: Math.max(0, now.files - before.files + own.files),
-    bytes: Math.max(0, now.bytes - before.bytes + own.bytes),
-  };
-  const isComparable = lostAt !== undefined || (hasSameFolders && (!isTiny(own) || ownNow.bytes === 0));
-  return isComparable ? [totals, [ownNow, own]] : [totals];
+export function isWiped(now: HeldVolume, before: HeldVolume): boolean {
+  const { births, filledAt } = now;
+  if (before.files === 0) return false;
+  const hasFileFrom = (time = Infinity) =>
+    (before.own ?? before).files < MIN_FILES || (births?.oldest ?? Infinity) <= time;
+  const isSame =
+    births === undefined || before.births === undefined
+      ? now.disk === before.disk
+      : births.folder === before.births.folder && hasFileFrom(before.births.youngest);
+  if (isSame || filledAt === undefined) return !isSame && now.restoredFrom !== before.snapshot;
+  const filledMs = (filledAt + 1) * 1000;
+  return births !== undefined && (births.folder > filledMs || !hasFileFrom(filledMs));
 }
-
-function isBelow(share: number, ...copies: [now: Size, before: Size]): boolean {
-  return pairSizes(...copies).some(
-    ([now, before]) =>
-      now.bytes < before.bytes * share || (before.files >= MIN_FILES && now.files < before.files * share),
-  );
-}
-
-function hasAsMuch(...copies: [now: Size, before: Size]): boolean {
-  return pairSizes(...copies).every(
-    ([now, before]) => now.files >= before.files && now.bytes >= before.bytes,
-  );
-}
-
-const hasLostMost = (now: Size, before: Size): boolean => isBelow(0.5, now, before);
-export const hasShrunk = (now: Size, before: Size): boolean => isBelow(0.9, now, before);
-const isTiny = ({ files, bytes }: Size) => files < MIN_FILES && bytes < MIN_BYTES;
 
 /**
  * Returns a key that all copies of the same data share. It is the claim, except that the base backups of shop/pg-1 and
@@ -55,71 +56,29 @@ export function nameData({ claim, source }: HeldVolume): string {
   return source?.method === "base-backup" ? `database ${claim.replace(/-\d+$/, "")}` : claim;
 }
 
-/**
- * Returns the copies with data that the newest one lacks: the largest, and the last one before each sudden loss.
- * `lostAt` is set once the claim has lost more than half of that data, until it has 90% again.
- * @param history the copies of one claim, newest first
- */
-export function selectFuller(history: readonly StoredCopy[]): readonly StoredCopy[] {
-  const existing = history.filter(({ isMissing }) => isMissing !== true);
-  const [newest] = existing;
-  const candidates = history.flatMap((copy) => {
-    if (copy.decision === "released") return [];
-    // The claim was deleted after the loss, and its emptied copies have expired.
-    if (newest === undefined || copy.taken >= newest.taken) return copy.lostAt === undefined ? [] : copy;
-    if (!hasShrunk(newest, copy)) return [];
-    const later = existing.filter(({ taken }) => taken > copy.taken);
-    const lostAt = findLossTime(copy, later);
-    const { shrunkAt = (later.findLast((one) => hasShrunk(one, copy)) ?? newest).taken } = copy;
-    const isShrinking =
-      !isTiny(copy) && measureAge(copy.backup, new Date(shrunkAt), new Date(newest.taken)) < SHRINKING_MS;
-    if (lostAt === undefined && !isShrinking) return [];
-    // A copy that the owner has replaced or released does not stand in for this one.
-    const peers = later.filter(({ decision }) => decision === undefined || decision === copy.decision);
-    if (peers.some((one) => hasAsMuch(one, copy))) return [];
-    return { ...copy, lostAt, shrunkAt };
-  });
-  return candidates.filter((copy) => {
-    const peers = candidates.filter(({ decision }) => decision === copy.decision);
-    const next = existing.findLast(({ taken }) => taken > copy.taken);
-    return (
-      next === undefined ||
-      hasLostMost(next, copy) ||
-      (copy.lostAt !== undefined && history.some((one) => one.snapshot === copy.snapshot && one.lostAt)) ||
-      MEASURES.some(
-        (measure) => peers.find((one) => peers.every((other) => measure(other) <= measure(one))) === copy,
-      )
-    );
-  });
-}
-
-const MEASURES = (["bytes", "files"] as const).flatMap((key) => [
-  (copy: Size) => copy[key],
-  (copy: Size) => (copy.own ?? copy)[key],
-]);
-
-/** @param later newest first */
-function findLossTime(copy: StoredCopy, later: readonly StoredCopy[]): string | undefined {
-  const fullAt = later.find((one) => !hasShrunk(one, copy))?.taken ?? "";
-  const since = later.filter(({ taken }) => taken > fullAt);
-  const { lostAt = "" } = copy;
-  if (lostAt > fullAt && since.some(({ taken }) => taken >= lostAt)) return lostAt;
-  return since.findLast((one) => hasLostMost(one, copy))?.taken;
+/** Whether a backup of this lineage has found that the claim had lost the copy's data. */
+export function isLostIn({ lostAt, lostIn, origin }: StoredCopy, lineage: string | undefined): boolean {
+  return lostAt !== undefined && (lostIn ?? origin?.lineage) === lineage;
 }
 
 /**
- * The copy to restore after a loss that the owner may not know of. A tiny volume counts only if it is now empty or new.
- * @param history as in `selectFuller`
+ * The copies with data that the first one has lost. A loss that only sizes show ends when 90% is back.
+ * @param history the copies of one claim, its current one first
  */
-export function findLastFull(history: readonly StoredCopy[]): StoredCopy | undefined {
-  const [newest] = history;
-  const lost = selectFuller(history).filter(
-    (copy) =>
-      copy !== newest &&
-      copy.lostAt !== undefined &&
-      copy.decision === undefined &&
-      copy.isMissing !== true &&
-      (!isTiny(copy) || newest?.bytes === 0 || newest?.disk !== copy.disk),
-  );
-  return lost.find((copy) => lost.every((other) => !hasLostMost(copy, other))) ?? lost.at(-1);
+export function listLost<T extends StoredCopy>([current, ...older]: readonly T[]): readonly T[] {
+  if (current === undefined) return [];
+  const lineage = current.origin?.lineage;
+  return older.filter((copy) => {
+    if (copy.decision !== undefined || copy.isMissing === true || nameData(copy) !== nameData(current))
+      return false;
+    if (!isLostIn(copy, lineage)) return copy.origin?.lineage === lineage && hasLostMost(current, copy);
+    return copy.isWiped === true || (isTiny(copy) ? hasLostMost : hasShrunk)(current, copy);
+  });
+}
+
+/** The one of `listLost` to tell the owner about: the newest that has not itself lost most of the data. */
+export function findLost<T extends StoredCopy>(history: readonly T[]): T | undefined {
+  const lost = listLost(history);
+  const largest = maxBy(lost, ({ bytes }) => bytes);
+  return lost.find((copy) => !hasLostMost(copy, largest ?? copy));
 }

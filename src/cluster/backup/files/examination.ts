@@ -7,6 +7,8 @@ export type BackupsExamination =
       readonly newest: Date | undefined;
       /** The volumes that the newest backup could not read. */
       readonly lacks?: readonly string[] | undefined;
+      /** The newest backup that was verified at all, if it failed. */
+      readonly failed?: string | undefined;
       readonly proved: boolean;
       /** When a backup was last verified. */
       readonly provedAt?: Date | undefined;

@@ -23,6 +23,11 @@ export async function readRecords(storage: BackupStorage, castle: string): Promi
   return records.flat();
 }
 
+/** Whether the snapshot needs a record even while its backup lists it. */
+export function isMarked({ decision, lostAt, awaitedBy, keptUntil }: StoredCopy): boolean {
+  return (decision ?? lostAt ?? awaitedBy ?? keptUntil) !== undefined;
+}
+
 export function writeRecord(storage: BackupStorage, castle: string, copy: StoredCopy): Promise<void> {
   const text = JSON.stringify(keptCopyShape.parse(copy), undefined, 2);
   return storage.write(keptFileName(castle, copy), Buffer.from(`${text}\n`));

@@ -1,59 +1,68 @@
 import pMap from "p-map";
-import { proofFileName } from "../../../formats/backup/file-name.ts";
-import { readRecords } from "./kept-copies.ts";
-import { hasWrongDate, sortByDate } from "./order.ts";
-import { measureDistance, type Reader } from "./origin.ts";
+import { newestFileName, proofFileName } from "../../../formats/backup/file-name.ts";
+import { sortNewestFirst } from "../../../formats/backup/order.ts";
+import type { Origin } from "../../../formats/backup/origin.ts";
+import { isSelectable, type Reader, sortByOrigin } from "./origin.ts";
 import type { BackupPlace } from "./rotated-secrets.ts";
 import {
   type Catalog,
   isReplaced,
+  listDescribed,
   openCatalog,
   PARALLEL_READS,
-  readFileless,
   type StoredBackup,
 } from "./stored-backups.ts";
 
 export interface BackupSearch {
   readonly reader: Reader;
-  readonly now: Date;
   /** How many backups get their `volumes`. */
   readonly count: number;
-  /** Also reads what a claim's state needs: the newest verified backup, and the origins of kept snapshots. */
+  /** Also reads the newest verified backup. */
   readonly forClaims?: boolean;
-  /** Chooses among the backups, which it gets newest first, and puts the preferred ones first. */
-  readonly select: (backups: readonly StoredBackup[]) => readonly StoredBackup[];
 }
 
 export interface NewestBackups {
   /** Older ones may be left out, or lack their `volumes` and `proof`. */
   readonly backups: readonly StoredBackup[];
-  /** With `forClaims`: the reader's own misdated ones, which may have a claim's only copy. */
-  readonly skipped?: readonly StoredBackup[];
+  /** The newest of all that were read, even if the reader does not choose it. */
+  readonly latest?: StoredBackup | undefined;
   /** Set if the volumes of backups before this time were not all read. */
   readonly unreadBefore?: Date | undefined;
 }
 
+/** Leaves out the backups that only their name selects: those of labs, and of overwritten data. The nearest lineage comes first. */
+export function selectBackups(backups: readonly StoredBackup[], reader: Reader): readonly StoredBackup[] {
+  const anyId = { ...reader, clusters: [] };
+  return sortByOrigin(
+    backups.filter((one) => isSelectable(one.origin, anyId) && !isReplaced(one)),
+    reader,
+  );
+}
+
 /**
  * Reads backups, newest first, until it has `count` of the reader's own, and at least one. If there are fewer, it reads
- * the origin of every backup.
+ * the origin of every backup. The result is from `selectBackups`.
  * @param place with `forClaims`, its storage should come from `cacheReads`
  */
 export async function readNewestBackups(place: BackupPlace, search: BackupSearch): Promise<NewestBackups> {
-  const { reader, now, count, forClaims = false, select } = search;
+  const { reader, count, forClaims = false } = search;
   const catalog = await openCatalog(place.storage, place.castle);
-  // The search goes by the names, so it does not stop at one with a wrong date. Nor does it stop at a save.
-  const isOwn = (backup: StoredBackup) =>
-    backup.origin !== undefined &&
-    backup.origin.save === undefined &&
-    measureDistance(backup.origin, reader) === 0 &&
-    !hasWrongDate(backup, now);
-  const wanted = forClaims && (await keepsOtherOrigins(place, reader)) ? Infinity : Math.max(count, 1);
-  const [newest, verified] = await Promise.all([
-    readUntil(catalog.backups, catalog.addOrigin, isOwn, wanted),
+  // The search goes by the names. It does not stop at a save, or at a name that 0.6.0 has found to be wrong.
+  const isOwn = ({ origin }: StoredBackup) =>
+    origin !== undefined &&
+    origin.lineage === (reader.lineage ?? origin.lineage) &&
+    isSelectable(origin, reader) &&
+    (origin.save ?? origin.taken) === undefined;
+  const marked = catalog.backups.filter(({ name }) => catalog.files.has(newestFileName(name)));
+  const [newest, ...others] = await Promise.all([
+    readUntil(catalog.backups, catalog.addOrigin, isOwn, Math.max(count, 1)),
+    Promise.all(marked.map(catalog.addOrigin)),
     forClaims ? readVerified(catalog, isOwn) : [],
   ]);
-  const read = new Map([...newest, ...verified].map((backup) => [backup.name, backup]));
-  const selected = select(sortByDate([...read.values()].filter((backup) => !isReplaced(backup))));
+  const read = sortNewestFirst([
+    ...new Map([newest, ...others].flat().map((one) => [one.name, one])).values(),
+  ]);
+  const selected = selectBackups(read, reader);
   // A save has only some volumes, so it does not count.
   const detailed = count === 0 ? 0 : count + selected.filter(({ origin }) => origin?.save).length;
   const proved = selected.find(({ proof }) => proof !== undefined);
@@ -63,17 +72,27 @@ export async function readNewestBackups(place: BackupPlace, search: BackupSearch
       index < detailed || backup === proved ? catalog.addProof(await catalog.addVolumes(backup)) : backup,
     { concurrency: PARALLEL_READS },
   );
-  const others = newest.filter(({ name }) => forClaims && selected.every((one) => one.name !== name));
-  const own = others.filter(
-    (one) => one.origin && !isReplaced(one) && measureDistance(one.origin, reader) === 0,
-  );
   const isComplete = newest.length === catalog.backups.length && backups.length <= detailed;
-  const unreadBefore = isComplete ? undefined : (backups.slice(0, detailed).at(-1)?.taken ?? now);
-  return {
-    backups,
-    skipped: await pMap(own, catalog.addVolumes, { concurrency: PARALLEL_READS }),
-    unreadBefore,
-  };
+  const unreadBefore = isComplete ? undefined : (backups.slice(0, detailed).at(-1)?.taken ?? new Date());
+  return { backups, latest: read.find((one) => !isReplaced(one)), unreadBefore };
+}
+
+/**
+ * Lets `readNewestBackups` find a new backup that does not have the last name, because its clock or an earlier one was wrong.
+ * @param catalog from before that backup
+ */
+export async function markNewest(
+  { storage }: BackupPlace,
+  catalog: Catalog,
+  { name, origin }: { readonly name: string; readonly origin: Origin },
+): Promise<void> {
+  if (catalog.backups.some((other) => other.name > name))
+    await storage.write(newestFileName(name), Buffer.of());
+  for (const marked of listDescribed(catalog, newestFileName)) {
+    const former = await catalog.addOrigin({ ...marked, taken: new Date(0), proof: undefined });
+    if ((former.origin ?? origin).lineage === origin.lineage)
+      await storage.remove(newestFileName(marked.name));
+  }
 }
 
 /** Whether a backup that was not read may have this claim. */
@@ -84,12 +103,6 @@ export function mayBeUnread(
   }: { readonly request?: { readonly metadata: { readonly creationTimestamp?: string | undefined } } },
 ): boolean {
   return unreadBefore !== undefined && new Date(request?.metadata.creationTimestamp ?? 0) < unreadBefore;
-}
-
-/** Whether a kept snapshot is from another origin. `listCopies` finds it only if a backup of that origin was read. */
-async function keepsOtherOrigins({ storage, castle }: BackupPlace, reader: Reader): Promise<boolean> {
-  const kept = await Promise.all([readRecords(storage, castle), readFileless(storage, castle)]);
-  return kept.flat().some(({ origin }) => origin !== undefined && measureDistance(origin, reader) > 0);
 }
 
 /** The verified backups back to the reader's own newest one, and older ones that were verified after it. */

@@ -6,7 +6,7 @@ import { z } from "zod";
 import type { Secret } from "../../../support/secret.ts";
 import { describeUnprotected } from "./claims.ts";
 import type { BackupVolumes } from "../../../formats/backup/contents.ts";
-import type { DataLoss } from "./copies.ts";
+import type { DataLoss } from "./choose-copy.ts";
 import type { WarningEvent } from "../../../support/journal/step.ts";
 
 const TIMEOUT_MS = 10_000;

@@ -22,8 +22,8 @@ export interface RestoreTarget {
   readonly castle: Castle;
   /** The cluster in castle.yaml; undefined if there is no state for it, as in an empty home folder. */
   readonly known: ClusterIdentity | undefined;
-  /** When the newest backup in the same storage was taken. */
-  readonly newest: Date | undefined;
+  /** A clause, if the cluster has a newer backup. */
+  readonly newer: string | undefined;
   readonly now: Date;
   readonly allowOld: boolean;
 }
@@ -99,7 +99,7 @@ export function checkInstalledTalos(
   return problem;
 }
 
-function assertRecent({ name, manifest }: RestoreCandidate, { newest, now }: RestoreTarget): void {
+function assertRecent({ name, manifest }: RestoreCandidate, { newer, now }: RestoreTarget): void {
   const taken = new Date(manifest.taken);
   const oldError = (why: string) =>
     new CastleError("backup/old", {
@@ -107,8 +107,7 @@ function assertRecent({ name, manifest }: RestoreCandidate, { newest, now }: Res
       hint: "restore a newer one (castle backup list), or pass --allow-old",
       details: { taken: manifest.taken },
     });
-  if (newest !== undefined && newest > taken)
-    throw oldError(`there is a newer backup from ${newest.toISOString()}`);
+  if (newer !== undefined) throw oldError(newer);
   if (isOld(taken, now)) {
     throw oldError(`it was taken on ${manifest.taken}, more than ${MAX_AGE_DAYS} days ago`);
   }

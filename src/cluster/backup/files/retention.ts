@@ -1,31 +1,74 @@
-import type { BackupVolumes, HeldVolume } from "../../../formats/backup/contents.ts";
-import { mergeCopies } from "./copies.ts";
-import { hasShrunk, nameData, selectFuller } from "./data-loss.ts";
-import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
-import { isMisdated, isMisdatedCopy, measureAge, sortByDate } from "./order.ts";
-import { isSameOrigin } from "./origin.ts";
-import type { Origin } from "../../../formats/backup/origin.ts";
-import { findLevel, isDescribed, isReplaced, type StoredBackup } from "./stored-backups.ts";
+import { groupBy, uniqBy } from "es-toolkit";
+import { parseBackupName } from "../../../formats/backup/file-name.ts";
+import { type KEEP_REASONS, keepAsBefore, type StoredCopy } from "../../../formats/backup/kept-copy.ts";
+import type { Retention } from "../../../formats/backup/schedule.ts";
+import type { Castle } from "../../../spec/castle.ts";
+import { omitUndefined } from "../../../spec/config-tree.ts";
 import { DAY_MS } from "../../../support/units.ts";
+import { rankCopies } from "./choose-copy.ts";
+import { isFromFuture } from "./clock.ts";
+import { mergeCopies } from "./copies.ts";
+import { hasShrunk, listLost, nameData } from "./data-loss.ts";
+import { isMarked } from "./kept-copies.ts";
+import { findLevel, isDescribed, type StoredBackup } from "./stored-backups.ts";
 
-/** Which backups to keep. If neither field is set, all are kept. */
-export interface Retention {
-  /** The number of recent backups to keep. */
-  readonly count?: number;
-  /** Keep all backups up to this many days old. */
-  readonly days?: number;
+export type RetentionKeys = Pick<
+  Castle["backup"],
+  "keep" | "keepDays" | "keepDaily" | "keepWeekly" | "keepMonthly"
+>;
+
+/** @param flags each overrides the key of castle.yaml */
+export function resolveRetention(keys: RetentionKeys, flags: RetentionKeys = {}): Retention {
+  return omitUndefined({
+    count: flags.keep ?? keys.keep,
+    days: flags.keepDays ?? keys.keepDays,
+    daily: flags.keepDaily ?? keys.keepDaily,
+    weekly: flags.keepWeekly ?? keys.keepWeekly,
+    monthly: flags.keepMonthly ?? keys.keepMonthly,
+  });
 }
 
-export function keepsAll({ count, days }: Retention): boolean {
-  return count === undefined && days === undefined;
+export function keepsAll(retention: Retention): boolean {
+  return Object.values(retention).every((count) => count === 0);
+}
+
+type Taken = Pick<StoredBackup | StoredCopy, "taken">;
+
+const countDays = ({ taken }: Taken) => Math.floor(new Date(taken).getTime() / DAY_MS);
+
+/** Each numbers its periods in UTC. A week begins on Monday, and 1970 began on a Thursday. */
+const TIERS = [
+  { rule: "daily", findPeriod: countDays },
+  { rule: "weekly", findPeriod: (one: Taken) => Math.floor((countDays(one) + 3) / 7) },
+  { rule: "monthly", findPeriod: findMonth },
+] as const;
+
+function findMonth({ taken }: Taken): number {
+  const date = new Date(taken);
+  return date.getUTCFullYear() * 12 + date.getUTCMonth();
+}
+
+/** As in restic: the last backup of each of the latest periods that have one, and the oldest while the count is not used up. */
+function selectTier(backups: readonly StoredBackup[], findPeriod: (one: Taken) => number, count = 0) {
+  return [...new Set([...uniqBy(backups, findPeriod), ...backups.slice(-1)])].slice(0, count);
+}
+
+const readNamedDate = ({ name, taken }: StoredBackup) => parseBackupName(name) ?? { taken };
+
+/** Without a counter, only its date places a backup, so one from the future has no known place. */
+function isUnplaced(backup: StoredBackup, now: Date): boolean {
+  return backup.origin?.counter === undefined && isFromFuture(readNamedDate(backup), now);
+}
+
+/** A save has only some volumes, and a backup that has failed its verification must not displace an intact one. */
+function takesPlace(backup: StoredBackup, now: Date): boolean {
+  return backup.origin?.save === undefined && backup.failure === undefined && !isUnplaced(backup, now);
 }
 
 /**
- * Returns the backups that neither `count` nor `days` keeps. These never expire: the newest backup, the newest verified
- * one, the newest one that was verified in a temporary cluster, the newest whose applications started, and pinned ones.
- * Nor does the newest that was taken with the Kubernetes API: only such a backup has the definitions of the claims.
- * A save has only some volumes, so it takes no place among the newest: it expires with the backup before it.
- * @param backups of one cluster
+ * Returns the backups that no rule keeps. These never expire: the newest backup, the newest of each level of verification,
+ * the newest that was taken with the Kubernetes API (only such a backup can create the claims), and pinned ones.
+ * @param backups of one lineage, newest first
  */
 export function findExpired(
   backups: readonly StoredBackup[],
@@ -33,160 +76,131 @@ export function findExpired(
   now: Date,
 ): readonly StoredBackup[] {
   if (keepsAll(retention)) return [];
-  const { count, days } = retention;
-  const newestFirst = sortByDate(backups);
+  const { count = 1, days } = retention;
+  const counted = backups.filter((one) => takesPlace(one, now));
+  const isYoung = (one: StoredBackup) =>
+    days !== undefined && now.getTime() - readNamedDate(one).taken.getTime() <= days * DAY_MS;
   // A slow clock may have dated a backup too early, so all after the oldest young one are young.
-  const lastYoung = newestFirst.findLastIndex(
-    ({ name, taken }) => days !== undefined && measureAge(name, taken, now) <= days * DAY_MS,
-  );
-  const newestProved = newestFirst.find(({ proof }) => proof !== undefined);
-  const newestStarted = newestFirst.find(({ proof }) => proof !== undefined && proof.level !== "data");
-  const newestDrilled = newestFirst.find((backup) => findLevel(backup) === "apps");
-  const newestWithApi = newestFirst.find(({ volumes }) => volumes?.withoutApi !== true && !volumes?.save);
-  let seen = 0;
-  return newestFirst.filter((backup, index) => {
-    const newer = seen;
-    if (backup.origin?.save === undefined) seen += 1;
-    if (newer === 0 || [newestProved, newestStarted, newestDrilled, newestWithApi].includes(backup))
-      return false;
-    if (backup.origin?.isPinned === true) return false;
-    const counted = count !== undefined && newer < count;
-    return !counted && index > lastYoung;
-  });
-}
-
-/** Whether this snapshot may be the last copy of its data, because no newer backup supersedes it. */
-export function isLastCopy(copy: StoredCopy, backups: readonly StoredBackup[]): boolean {
-  const newer = backups.flatMap(({ taken, volumes }) =>
-    taken.toISOString() > copy.taken ? (volumes ?? []) : [],
-  );
-  return !isSuperseded(copy, newer);
-}
-
-/**
- * For each claim that `backup` lacks, for example because its node was off, returns the newest earlier snapshot. Leaves
- * out a snapshot that the owner has released, or that `backup` supersedes.
- */
-export function findLeftBehind(
-  copies: readonly StoredCopy[],
-  backup: StoredBackup | undefined,
-): readonly StoredCopy[] {
-  const { volumes, taken } = backup ?? {};
-  if (volumes === undefined || taken === undefined) return [];
-  const held = new Set(volumes.held.flatMap(({ claim, covers = [] }) => [claim, ...covers]));
-  const earlier = copies.filter((copy) => copy.taken < taken.toISOString() && !held.has(copy.claim));
-  return earlier.filter(
-    (copy) =>
-      copy === earlier.find(({ claim }) => claim === copy.claim) &&
-      copy.decision !== "released" &&
-      !isSuperseded(copy, [volumes]),
+  const lastYoung = backups.findLastIndex((one) => isYoung(one) && !isFromFuture(readNamedDate(one), now));
+  const last = counted[count - 1];
+  const lastCounted = last === undefined ? backups.length : backups.indexOf(last);
+  const kept = new Set([
+    ...backups.slice(0, Math.max(lastYoung, lastCounted) + 1),
+    ...TIERS.flatMap(({ rule, findPeriod }) => selectTier(counted, findPeriod, retention[rule])),
+    backups.find(({ proof }) => proof !== undefined),
+    backups.find(({ proof }) => proof !== undefined && proof.level !== "data"),
+    backups.find((one) => findLevel(one) === "apps"),
+    counted.find(({ volumes }) => volumes?.withoutApi !== true),
+  ]);
+  return backups.filter(
+    (one) => !kept.has(one) && !one.origin?.isPinned && !isYoung(one) && !isUnplaced(one, now),
   );
 }
 
-/**
- * A newer backup supersedes a snapshot if it has read the same disk, even if the claim was deleted from it. Another
- * disk counts only if the snapshot was restored to it: a claim that started empty on a new disk supersedes nothing. Nor
- * does a backup that could not read the claim, or that excludes it, as one from an outdated checkout may.
- */
-function isSuperseded(volume: HeldVolume, newer: readonly BackupVolumes[]): boolean {
-  const { claim, disk, snapshot } = volume;
-  return newer.some(({ disks, foreign, held, missing, restored = [] }) => {
-    const copy = held.find((one) => one.claim === claim);
-    const gaps = [...missing, ...foreign.filter(({ excluded }) => excluded === true)];
-    if (copy === undefined && gaps.some((gap) => (gap.claim ?? claim) === claim)) return false;
-    // For other storage classes, `restored` is not trusted: earlier releases read it from an annotation on the claim,
-    // which stays when the data is lost.
-    const isRestored =
-      copy?.source === undefined
-        ? restored.includes(snapshot)
-        : copy.restoredFrom === snapshot && !hasShrunk(copy, volume);
-    return disks.includes(disk) || copy?.disk === disk || isRestored;
-  });
+export interface KeptCopy extends StoredCopy {
+  readonly reason: (typeof KEEP_REASONS)[number];
 }
 
 export interface RetentionPlan {
   /** The names of the backups to delete. */
   readonly removed: readonly string[];
-  /** The snapshots that stay when their backups expire. */
-  readonly kept: readonly StoredCopy[];
+  /** The snapshots that outlive their backups, and those that will because the newest backup lacks their data. */
+  readonly kept: readonly KeptCopy[];
+  /** Each claim's current snapshot. Nothing is deleted unless these pass a check. */
+  readonly current: readonly StoredCopy[];
   /** The snapshots that need a record in NAME.kept. */
   readonly records: readonly StoredCopy[];
-  /** The writer's other snapshots. Their records are deleted. */
+  /** The lineage's other snapshots. Their records are deleted. */
   readonly dropped: readonly StoredCopy[];
   /** The IDs of the dropped snapshots whose backups do not stay. They can be deleted from the repository. */
   readonly expired: readonly string[];
+  /** The backups of other lineages, or with unknown origin or volumes. They are never deleted. */
   readonly unjudged: readonly StoredBackup[];
 }
 
-/**
- * Decides which backups and snapshots to delete. Backups from another origin, with unknown origin or volumes, or
- * misdated are never deleted, and are returned as `unjudged`.
- * @param copies from `listCopies`
- */
-export function planRetention(
-  backups: readonly StoredBackup[],
-  { writer, retention, now }: { readonly writer: Origin; readonly retention: Retention; readonly now: Date },
-  copies = mergeCopies(backups),
-): RetentionPlan {
-  const judged = backups.filter(
-    (backup) =>
-      isDescribed(backup) && isSameOrigin(backup.origin, writer) && !isMisdated(backup, backups, now),
-  );
-  const unjudged = backups.filter((backup) => !judged.includes(backup));
-  const own = copies.filter(
-    (copy) =>
-      isSameOrigin(copy.origin, writer) &&
-      !isMisdatedCopy(copy, judged, now) &&
-      unjudged.every(({ name }) => name !== copy.backup),
-  );
-  const { last, fuller } = selectKept(
-    own,
-    judged.filter((one) => !isReplaced(one)),
-  );
-  const kept = own.flatMap((copy) => fuller.get(copy.snapshot) ?? (last.has(copy) ? copy : []));
-  const removed = findExpired(judged, retention, now).map(({ name }) => name);
-  const staying = new Set(judged.map(({ name }) => name).filter((name) => !removed.includes(name)));
-  // A snapshot from before a data loss has a record even while its backup stays, because that holds the time of the loss.
-  const records = own.flatMap((copy) => {
-    const isNeeded =
-      staying.has(copy.backup) || copy.isRenamed === true
-        ? (copy.decision ?? copy.awaitedBy) !== undefined
-        : last.has(copy);
-    return fuller.get(copy.snapshot) ?? (isNeeded ? copy : []);
-  });
-  const recorded = new Set(records.map(({ snapshot }) => snapshot));
-  const dropped = own.filter(({ snapshot }) => !recorded.has(snapshot));
-  const expired = dropped.filter(({ backup }) => !staying.has(backup)).map(({ snapshot }) => snapshot);
-  return { removed, kept, records, dropped, expired, unjudged };
+export interface RetentionRules {
+  readonly lineage: string;
+  readonly retention: Retention;
+  readonly now: Date;
 }
 
-/**
- * Selects the snapshots that outlive their backups.
- * @returns `last`: those that no newer backup supersedes, or that an unfinished restore needs. `fuller`, by ID: those
- *   with data that the claim has lost since, such as 2,000 photos if it now has 3
- */
-function selectKept(copies: readonly StoredCopy[], backups: readonly StoredBackup[]) {
-  const gone = new Set(copies.flatMap(({ isMissing, snapshot }) => (isMissing === true ? snapshot : [])));
-  // A snapshot that is missing from the repository must not supersede an older one.
-  const lists = backups.flatMap(({ taken, volumes }) => {
-    if (volumes === undefined) return [];
-    const held = volumes.held.filter(({ snapshot }) => !gone.has(snapshot));
-    const lost = volumes.held.filter((one) => !held.includes(one)).map((one) => ({ ...one, reason: "" }));
-    return { ...volumes, held, missing: [...volumes.missing, ...lost], taken: taken.toISOString() };
-  });
-  const names = new Set(backups.map(({ name }) => name));
-  const newest = sortByDate(backups)[0]?.name;
-  const separate = copies.filter(({ backup, snapshot }) => !names.has(backup) && !gone.has(snapshot));
-  const isLast = (copy: StoredCopy) => {
-    const isNewer = ({ taken }: { readonly taken: string }) => taken > copy.taken;
-    if (copy.backup === newest || copy.decision === "released") return false;
-    if (copy.awaitedBy !== undefined) return true;
-    const isSame = (other: StoredCopy) => other.claim === copy.claim && other.disk === copy.disk;
-    if (!names.has(copy.backup) && separate.filter(isNewer).some(isSame)) return false;
-    return !isSuperseded(copy, lists.filter(isNewer));
+/** Decides which backups and snapshots to delete. @param copies from `listCopies` */
+export function planRetention(
+  backups: readonly StoredBackup[],
+  rules: RetentionRules,
+  copies = mergeCopies(backups),
+): RetentionPlan {
+  const isJudged = (one: StoredBackup) => isDescribed(one) && one.origin?.lineage === rules.lineage;
+  const [judged, unjudged] = [backups.filter(isJudged), backups.filter((one) => !isJudged(one))];
+  const removed = findExpired(judged, rules.retention, rules.now).map(({ name }) => name);
+  const [skipped, gone] = [new Set(unjudged.map(({ name }) => name)), new Set(removed)];
+  const staying = new Set(judged.map(({ name }) => name).filter((name) => !gone.has(name)));
+  const stays = (copy: StoredCopy) => staying.has(copy.backup) || copy.isRenamed === true;
+  const own = copies.filter((copy) => copy.origin?.lineage === rules.lineage && !skipped.has(copy.backup));
+  const selectKept = prepareSelection(judged, rules);
+  const claims = Object.values(groupBy(own, nameData)).map(selectKept);
+  const all = claims.flatMap(({ kept }) => kept);
+  const newest = judged.find(({ origin }) => origin?.save === undefined)?.name;
+  const isLacked = ({ reason, backup, lostAt }: KeptCopy) =>
+    reason === "loss"
+      ? lostAt !== undefined
+      : reason !== "tier" && backup !== newest && backup !== judged[0]?.name;
+  const records = [...all.filter((one) => !stays(one)), ...own.filter((one) => stays(one) && isMarked(one))];
+  const recorded = new Set(records.map(({ snapshot }) => snapshot));
+  const dropped = own.filter(({ snapshot }) => !recorded.has(snapshot));
+  return {
+    removed,
+    kept: all.filter((copy) => !stays(copy) || isLacked(copy)),
+    current: claims.flatMap(({ current }) => (current?.isMissing === true ? [] : (current ?? []))),
+    records,
+    dropped,
+    expired: dropped.filter((copy) => !stays(copy)).map(({ snapshot }) => snapshot),
+    unjudged,
   };
-  const fuller = [...new Set(copies.map(nameData))].flatMap((name) =>
-    selectFuller(copies.filter((copy) => nameData(copy) === name)),
-  );
-  return { last: new Set(copies.filter(isLast)), fuller: new Map(fuller.map((one) => [one.snapshot, one])) };
+}
+
+/** Returns a function that takes one claim's snapshots, newest first, and selects those that would outlive their backups. */
+function prepareSelection(backups: readonly StoredBackup[], { retention, now }: RetentionRules) {
+  const counted = backups.filter((one) => takesPlace(one, now));
+  // Counted from the backup before the newest, so that one run with a fast clock does not end the whole year.
+  const yearAgo = Math.min(now.getTime(), counted[1]?.taken.getTime() ?? 0) - 366 * DAY_MS;
+  const tiers = TIERS.map(({ rule, findPeriod }) => {
+    const periods = new Set(selectTier(counted, findPeriod, retention[rule]).map(findPeriod));
+    const isDefault = rule === "monthly" && retention.monthly === undefined;
+    const isKept = (one: StoredCopy) =>
+      isDefault ? Date.parse(one.taken) >= yearAgo : periods.has(findPeriod(one));
+    return (history: readonly StoredCopy[]) => uniqBy(history, findPeriod).filter(isKept);
+  });
+  const restored = new Set(backups.flatMap(({ volumes }) => volumes?.restored ?? []));
+  return (copies: readonly StoredCopy[]) => {
+    const history = rankCopies(copies);
+    const [current] = history;
+    const usable = history.filter((one) => !one.isMissing && !one.hasFailed && one.decision === undefined);
+    const inTiers = new Set(keepsAll(retention) ? copies : tiers.flatMap((select) => select(usable)));
+    const lost = listLost(history);
+    const lostAt = lost.reduce((latest, { lostAt: at = "" }) => (at > latest ? at : latest), "");
+    const beforeLoss = new Set(lost[0] === undefined ? [] : history.slice(history.indexOf(lost[0])));
+    const findReason = (copy: StoredCopy, keptUntil = ""): KeptCopy["reason"] | false => {
+      if (copy.decision === "released") return false;
+      if (copy.lostAt !== undefined || beforeLoss.has(copy) || copy.taken < lostAt) return "loss";
+      if (copy.awaitedBy !== undefined) return "restore";
+      if (copy === current || copy === usable[0]) return "last";
+      return keptUntil > now.toISOString() ? "earlier-release" : inTiers.has(copy) && "tier";
+    };
+    // The disks that newer snapshots have read, and the snapshots that were restored to those.
+    const later = new Set<string | undefined>();
+    const kept = copies.flatMap((copy): readonly KeptCopy[] => {
+      const isSuperseded =
+        copy === copies[0] || later.has(copy.disk) || later.has(copy.snapshot) || restored.has(copy.snapshot);
+      if (copy.isMissing !== true) later.add(copy.disk).add(copy.restoredFrom);
+      const keptUntil = keepAsBefore(
+        copy,
+        { isSuperseded, hasShrunk: hasShrunk(current ?? copy, copy) },
+        now,
+      );
+      const reason = findReason(copy, keptUntil);
+      return reason === false ? [] : [{ ...copy, keptUntil, reason }];
+    });
+    return { current, kept };
+  };
 }

@@ -7,7 +7,7 @@ import { Secret } from "../../../support/secret.ts";
 import { openBackup } from "./archive.ts";
 import type { BackupContents } from "../../../formats/backup/contents.ts";
 import { parseBackupName } from "../../../formats/backup/file-name.ts";
-import { isSelectable } from "./origin.ts";
+import { isSelectable, readAs } from "./origin.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { openCatalog, readCorrectedDate, storeVerified } from "./stored-backups.ts";
 import { readOrigin } from "../../../formats/backup/origin.ts";
@@ -101,7 +101,7 @@ export async function openStoredBackup(
   const { records } = read ?? (await readRecords({ storage, castle: contents.manifest.castle }, identity));
   const { cluster, taken } = contents.manifest;
   const own = records.filter(
-    ({ origin }) => origin.cluster === cluster && isSelectable(origin, readOrigin(contents)),
+    ({ origin }) => origin.cluster === cluster && isSelectable(origin, readAs(readOrigin(contents))),
   );
   const first = own.findIndex(({ at, alsoFor }) => at > taken || alsoFor?.includes(taken));
   const secrets = new Map(contents.secrets);

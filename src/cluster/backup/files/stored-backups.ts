@@ -11,10 +11,11 @@ import {
 import { readListed } from "../../../clients/storage/listed-files.ts";
 import type { BackupStorage, StoredFile } from "../../../clients/storage/storage.ts";
 import { parseJson } from "../../../support/json.ts";
-import { sortByDate } from "./order.ts";
-import { isSameOrigin } from "./origin.ts";
+import { sortNewestFirst } from "../../../formats/backup/order.ts";
 import {
   type Drill,
+  type FailedVerification,
+  failureShape,
   proofShape,
   type Proof,
   originFileShape,
@@ -39,7 +40,8 @@ export function findLastDrill(backups: readonly StoredBackup[], name: string | u
   return backups
     .flatMap(
       (one) =>
-        (one.name === name || (origin && isSameOrigin(one.origin, origin)) ? one.proof?.drill : []) ?? [],
+        (one.name === name || (origin && one.origin?.lineage === origin.lineage) ? one.proof?.drill : []) ??
+        [],
     )
     .toSorted((one, other) => other.at.localeCompare(one.at))[0];
 }
@@ -52,10 +54,9 @@ export interface StoredBackup {
   readonly taken: Date;
   readonly bytes: number;
   readonly proof: Proof | undefined;
+  readonly failure?: FailedVerification | undefined;
   readonly volumes?: BackupVolumes | undefined;
   readonly origin?: z.infer<typeof originFileShape> | undefined;
-  /** Its origin is not the reader's hypervisor: it is of a restored copy, or from before a move. */
-  readonly isFromOtherHosts?: boolean;
 }
 
 /** Whether it is known who wrote the backup, and which volumes it has. */
@@ -87,11 +88,25 @@ export async function readBackups(
 /** The backups whose files were deleted, renamed, or never written, but whose lists of volumes are there. */
 export async function readFileless(storage: BackupStorage, castle: string): Promise<readonly StoredBackup[]> {
   const catalog = await openCatalog(storage, castle);
-  const files = [...catalog.files.keys()].flatMap((list) => {
-    const name = list.slice(0, -volumesFileName("").length);
-    return list === volumesFileName(name) && !catalog.files.has(name) ? { name, bytes: 0 } : [];
-  });
+  const files = listDescribed(catalog, volumesFileName).filter(({ name }) => !catalog.files.has(name));
   return describeBackups(catalog, findBackups(files, castle), Infinity);
+}
+
+/** Every backup that has a file with its origin, even if the backup's own file is renamed or gone. */
+export async function readOrigins(catalog: Catalog, castle: string): Promise<readonly StoredBackup[]> {
+  const described = findBackups(listDescribed(catalog, originFileName), castle);
+  return pMap(described, catalog.addOrigin, { concurrency: PARALLEL_READS });
+}
+
+/** The files for which the location has this kind of sidecar. */
+export function listDescribed(
+  { files }: Catalog,
+  nameSidecar: (file: string) => string,
+): readonly StoredFile[] {
+  const suffix = nameSidecar("");
+  return [...files.keys()].flatMap((file) =>
+    file.endsWith(suffix) ? { name: file.slice(0, -suffix.length), bytes: 0 } : [],
+  );
 }
 
 /** The backups that lack the file with their origin, or that with their volumes. */
@@ -105,7 +120,7 @@ export async function readPartlyDescribed(
   return describeBackups(catalog, catalog.backups.filter(lacksFile), Infinity);
 }
 
-/** Lists the storage. Its `backups`, newest first, have only what the listing shows; each `add…` reads one file. */
+/** Lists the storage. Its `backups` are in the order of their names, and have only what the listing shows; each `add…` reads one file. */
 export async function openCatalog(storage: BackupStorage, castle: string): Promise<Catalog> {
   const items = await storage.list();
   const files = new Map(items.map((file) => [file.name, file]));
@@ -118,10 +133,10 @@ export async function openCatalog(storage: BackupStorage, castle: string): Promi
   return {
     files,
     backups: findBackups(items, castle),
-    addProof: async (backup: StoredBackup): Promise<StoredBackup> => ({
-      ...backup,
-      proof: await readSidecar(proofFileName(backup.name), proofShape),
-    }),
+    addProof: async (backup: StoredBackup): Promise<StoredBackup> => {
+      const found = await readSidecar(proofFileName(backup.name), proofShape.or(failureShape));
+      return found && "failedAt" in found ? { ...backup, failure: found } : { ...backup, proof: found };
+    },
     addVolumes: async (backup: StoredBackup): Promise<StoredBackup> => ({
       ...backup,
       volumes: await readSidecar(volumesFileName(backup.name), volumesShape),
@@ -142,7 +157,7 @@ export interface Catalog {
 }
 
 function findBackups(files: readonly StoredFile[], castle: string): readonly StoredBackup[] {
-  return sortByDate(
+  return sortNewestFirst(
     files.flatMap(({ name, bytes }) => {
       const parsed = parseBackupName(name);
       return parsed?.castle === castle ? [{ name, taken: parsed.taken, bytes, proof: undefined }] : [];
@@ -155,7 +170,7 @@ async function describeBackups(
   backups: readonly StoredBackup[],
   detailed: number,
 ): Promise<readonly StoredBackup[]> {
-  const dated = sortByDate(await pMap(backups, addOrigin, { concurrency: PARALLEL_READS }));
+  const dated = sortNewestFirst(await pMap(backups, addOrigin, { concurrency: PARALLEL_READS }));
   return pMap(
     [...dated.entries()],
     async ([index, backup]) => addProof(index < detailed ? await addVolumes(backup) : backup),
@@ -168,8 +183,13 @@ export async function readCorrectedDate(storage: BackupStorage, name: string): P
   return originFileShape.safeParse(parseJson(text?.toString("utf8") ?? "")).data?.taken;
 }
 
-export function removeProof(storage: BackupStorage, name: string): Promise<void> {
-  return storage.remove(proofFileName(name));
+/** Replaces an earlier proof. */
+export function writeFailure(
+  storage: BackupStorage,
+  name: string,
+  failure: FailedVerification,
+): Promise<void> {
+  return storage.write(proofFileName(name), formatJson(failure));
 }
 
 /** The level `data` does not replace the record that a cluster was started from the same file. */
@@ -188,7 +208,7 @@ export async function removeBackup(storage: BackupStorage, name: string): Promis
   await storage.remove(name);
   await storage.remove(volumesFileName(name));
   await storage.remove(originFileName(name));
-  await removeProof(storage, name);
+  await storage.remove(proofFileName(name));
 }
 
 /** A larger file is read back in parts, so that it is not in memory twice. */

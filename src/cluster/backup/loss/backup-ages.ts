@@ -1,3 +1,4 @@
+import { chooseCopy } from "../files/choose-copy.ts";
 import { addStoredAccess } from "../location/access.ts";
 import { listWithinTimeout } from "../find-backups.ts";
 import type { CastleContext } from "../../context/context.ts";
@@ -17,9 +18,8 @@ export async function describeBackupAges(
     return [`It is unknown whether a backup has ${names.join(", ")}: ${listing.unreachable}.`];
   const sentences = new Map<string, readonly string[]>();
   for (const claim of names) {
-    const { taken } =
-      listing.copies.find((one) => !one.isMissing && (one.claim === claim || one.covers?.includes(claim))) ??
-      {};
+    const { copy } = chooseCopy(listing.copies, listing.reader, { claim }) ?? {};
+    const taken = copy?.isMissing === true ? undefined : copy?.taken;
     const sentence =
       taken === undefined
         ? "No backup has the data of CLAIMS."

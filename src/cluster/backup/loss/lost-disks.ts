@@ -1,7 +1,8 @@
-import type { HeldVolume } from "../../../formats/backup/contents.ts";
-import { isLastCopy } from "../files/retention.ts";
+import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
+import { chooseCopy } from "../files/choose-copy.ts";
+import { isDeleted } from "../files/copies.ts";
 import { addStoredAccess } from "../location/access.ts";
-import { listWithinTimeout } from "../find-backups.ts";
+import { listWithinTimeout, type ReadBackups } from "../find-backups.ts";
 import { openBackupStorage } from "../open-storage.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
@@ -28,7 +29,7 @@ export async function warnOfLostDisks(
     const message = `It is unknown whether the backups have volumes from data disks that no longer exist: ${listing.unreachable}`;
     return run.report({ type: "warning", message, hint: "castle backup list" });
   }
-  const claims = selectOnDataDisks(listing.copies).flatMap(({ claim, node }) =>
+  const claims = selectOnDataDisks(listing).flatMap(({ claim, node }) =>
     disks.some((disk) => disk.node === node) ? [] : claim,
   );
   if (claims.length === 0) return;
@@ -43,20 +44,17 @@ export async function warnOfLostDisks(
 async function listBackedUpVolumes(
   context: CastleContext,
   store: SecretStore,
-): Promise<readonly HeldVolume[]> {
+): Promise<readonly StoredCopy[]> {
   if (!(await mayHaveVolumeBackups(context, store))) return [];
-  const { backups, copies } = await listOwnCopies(
-    context,
-    store,
-    openBackupStorage(await addStoredAccess(context, store)),
-  );
-  return selectOnDataDisks(copies.filter((copy) => isLastCopy(copy, backups)));
+  const read = await listOwnCopies(context, store, openBackupStorage(await addStoredAccess(context, store)));
+  return selectOnDataDisks(read).filter((copy) => !isDeleted(copy, read.backups));
 }
 
-/** The newest entry of each claim, if it was read from one of castle's data disks. @param held the newest first */
-function selectOnDataDisks(held: readonly HeldVolume[]): readonly HeldVolume[] {
-  const newest = new Map(held.toReversed().map((volume) => [volume.claim, volume]));
-  return [...newest.values()].filter(({ source }) => source === undefined);
+/** The current copy of each claim, if it was read from one of castle's data disks. */
+function selectOnDataDisks({ copies, reader }: ReadBackups): readonly StoredCopy[] {
+  return [...new Set(copies.map(({ claim }) => claim))]
+    .flatMap((claim) => chooseCopy(copies, reader, { claim })?.current ?? [])
+    .filter(({ source }) => source === undefined);
 }
 
 export interface BackedUpRun extends CastleRun {

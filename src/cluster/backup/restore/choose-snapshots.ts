@@ -1,16 +1,16 @@
 import type { WalArchive } from "../../../formats/backup/contents.ts";
-import { findFullerCopy } from "../files/copies.ts";
+import { chooseCopy, explainChoice } from "../files/choose-copy.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
 import type { Effect } from "../../infrastructure/effects.ts";
 import { listOverwrites, toRestoreEffect } from "./restore-effects.ts";
 import type { VolumeSelection } from "../../../spec/castle.ts";
-import { findCopy, locateBackup, type OpenCopies, openForSnapshot } from "../volumes/claims/copies.ts";
+import { locateBackup, type OpenCopies, openForSnapshot } from "../volumes/claims/copies.ts";
 import { listOverlapping } from "../volumes/claims/overlap.ts";
 import type { Copy } from "../volumes/claims/volume-content.ts";
 import { findOwnArchive } from "../volumes/claims/wal-archive.ts";
 import { assertSnapshotsExist } from "../volumes/repository.ts";
-import { isExcluded } from "../volumes/selection.ts";
+import { findDatabase, isExcluded } from "../volumes/selection.ts";
 import type { Candidate } from "../loss/lost-claims.ts";
 
 /** What one claim gets. Without `copy` and `error`, it is excluded, in no backup, or has an `archive`. */
@@ -71,9 +71,12 @@ async function decide(open: OpenCopies, candidate: Candidate): Promise<Omit<Deci
   } catch (error) {
     if (!isFailure(error)) throw error;
     const { claims } = error.details;
+    // The backup that this location lacks may have any claim.
+    const isStale = error.code === "backup/stale-location";
     return {
       error,
-      isListed: chosen !== undefined || (Array.isArray(claims) && claims.includes(candidate.claim)),
+      isListed:
+        isStale || chosen !== undefined || (Array.isArray(claims) && claims.includes(candidate.claim)),
     };
   }
 }
@@ -89,8 +92,8 @@ async function choose(
 ): Promise<ChosenCopy | undefined> {
   const { source, save } = recovery ?? {};
   const { backup, snapshot } = (recovery?.snapshot === undefined ? save : undefined) ?? recovery ?? {};
-  const { copies = [] } = (await openForSnapshot(open, backup, snapshot)) ?? {};
-  const named = copies.find((one) =>
+  const opened = await openForSnapshot(open, backup, snapshot);
+  const named = opened?.copies.find((one) =>
     snapshot === undefined ? one.claim === source : one.snapshot === snapshot,
   );
   if (named !== undefined) return { copy: { ...named, foreignOrigin: undefined } };
@@ -99,27 +102,17 @@ async function choose(
       message: `${backup} lacks the snapshot ${snapshot.slice(0, 8)}, in which ${claim} was saved`,
       hint: "castle backup list",
     });
-  const select = (all: readonly Copy[]) =>
-    saved === undefined
-      ? all.find((one) => one.claim === claim || one.covers?.includes(claim))
-      : findCopy(all, saved);
-  const newest = source === undefined ? select(copies) : undefined;
-  if (newest === undefined) return undefined;
-  const related = copies.filter(({ foreignOrigin }) => foreignOrigin === newest.foreignOrigin);
-  const fuller = findFullerCopy(related, newest);
-  const other = select(copies.filter((one) => !related.includes(one) && one.taken > newest.taken));
-  const warnings =
-    other === undefined
-      ? []
-      : [`A newer backup of ${claim} is not used: it is from another origin, ${other.foreignOrigin}.`];
-  if (fuller === undefined) return { copy: newest, warnings };
-  // The application may have written the files that are left, and no other copy has those.
-  if (newest.files > 0)
-    warnings.push(
-      `${fuller.message}. The newer copy is restored; to get the older one instead: ${fuller.hint}`,
-    );
-  else warnings.push(`${fuller.message}. The older copy is restored.`);
-  return { copy: { ...newest, ...(newest.files === 0 && fuller.copy) }, warnings };
+  if (opened === undefined || source !== undefined) return undefined;
+  const chosen = chooseCopy(opened.copies, opened.reader, {
+    claim,
+    database: saved && findDatabase(saved.claim.metadata),
+  });
+  return (
+    chosen && {
+      copy: chosen.copy,
+      warnings: explainChoice(chosen).map(({ message, hint }) => `${message}; ${hint}`),
+    }
+  );
 }
 
 /** The mount points of a node's system disk. */

@@ -44,7 +44,7 @@ export function createRecovery(
   agree: (review: ChangeReview) => Promise<void>,
 ): RecoveryControl {
   const { castle, signal } = run;
-  const openCopies = createCopyReader(context, run.store);
+  const openCopies = createCopyReader(context, { store: run.store, run });
   // The plan of a restore lists every claim of its backup, whatever this checkout excludes.
   const isRestore = hasEffect(effects, "restore-etcd");
   const selection = isRestore ? undefined : castle.backup.volumes;

@@ -8,7 +8,7 @@ import type { Disk } from "../../volumes/inventory.ts";
 import { diskFullError } from "../../volumes/mover.ts";
 import { selectByClaim } from "../../volumes/persistent-volumes.ts";
 import { discardIncoming, dropReplaced, prepareIncoming, swapIncoming } from "../../volumes/swap.ts";
-import { markRestored } from "../volumes/backup-lock.ts";
+import { markFilled } from "../volumes/backup-lock.ts";
 import type { VolumeRepository } from "../volumes/repository.ts";
 import { runRestic } from "../volumes/restic.ts";
 import type { VolumeAccess } from "../volumes/stop-workloads.ts";
@@ -53,8 +53,8 @@ export function createDiskTarget(
       );
     },
     swap: async () => {
+      await markFilled(api, restore, signal);
       await swapIncoming(api, restore, signal);
-      await markRestored(api, node, source.snapshot, signal);
     },
     discard: () => discardIncoming(api, restore, AbortSignal.timeout(CLEANUP_TIMEOUT_MS)),
   };

@@ -1,4 +1,7 @@
-import { ignoreFailure } from "../../../support/errors/failure.ts";
+import { withApiRetry } from "../../infrastructure/cluster-access.ts";
+import { markChecked } from "../volumes/claims/checked-mark.ts";
+import type { Mounted } from "../volumes/claims/mounts.ts";
+import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
 import { listWorkloadNodes } from "../../../spec/workload-nodes.ts";
 import { CLAIM_ROLE } from "../volumes/claims/base-backup.ts";
 import { reserveTimeline } from "../volumes/claims/new-timeline.ts";
@@ -47,6 +50,7 @@ export async function fill(session: FillSession, member: Member, copy: Copy): Pr
     isRestored: session.group.includes(one.claim) && findRestore(effects, one.claim) !== undefined,
   }));
   const onSwap = async () => {
+    await markClaim(session, mounted, copy.snapshot);
     session.onSwap?.();
     if (recovery.overwrites === true)
       await updateRecovery(
@@ -93,4 +97,21 @@ async function chooseTimeline(
   if (database === undefined || metadata.labels[CLAIM_ROLE] !== "PG_DATA") return undefined;
   const latest = await readTimeline(api, parseHeldClaim({ claim: database }), signal);
   return reserveTimeline(repository, database, latest);
+}
+
+/** As `markChecked`. A webhook that stays down does not keep the claim from getting its data. */
+export async function markClaim(
+  session: RecoverySession,
+  mounted: Mounted,
+  snapshot?: string,
+): Promise<void> {
+  const { api, report, signal } = session;
+  await withApiRetry(session, () => markChecked(api, mounted, snapshot, signal)).catch((error: unknown) => {
+    if (!isFailure(error) || error.details["webhook"] === undefined) throw error;
+    const name = formatClaim(mounted.claim);
+    report({
+      type: "warning",
+      message: `${name} gets its data, but castle cannot note that on the claim. ${error.message}`,
+    });
+  });
 }

@@ -1,12 +1,15 @@
 import { posix } from "node:path";
 import type { HeldVolume, SavedClaim } from "../../../formats/backup/contents.ts";
-import { findFullerCopy } from "../files/copies.ts";
-import type { BackupStorage } from "../../../clients/storage/storage.ts";
+import { chooseCopy, describeLoss, explainChoice } from "../files/choose-copy.ts";
+import { describeForeign } from "../files/origin.ts";
+import type { ReadBackups } from "../find-backups.ts";
+import type { RecallRun } from "../lineage/lineage.ts";
+import { known } from "../../../spec/known.ts";
 import { readBackups } from "../files/stored-backups.ts";
 import { locateBackup } from "../volumes/claims/copies.ts";
 import { assertSnapshotsExist } from "../volumes/repository.ts";
 import { parseHeldClaim } from "./place-volumes.ts";
-import { createCopyReader, listOwnCopies } from "./backup-copies.ts";
+import { createCopyReader, listOwnCopies, listUsualCopies } from "./backup-copies.ts";
 import { addStoredAccess } from "../location/access.ts";
 import { openBackupStorage } from "../open-storage.ts";
 import type { CastleContext } from "../../context/context.ts";
@@ -20,18 +23,23 @@ import type { Copy } from "../volumes/claims/volume-content.ts";
 
 export interface ClaimBackup {
   readonly backup: string;
-  readonly copies: readonly Copy[];
   readonly held: readonly Copy[];
   readonly definitions: readonly SavedClaim[];
   readonly source: Copy;
   readonly outdated: readonly string[];
 }
 
+export interface WantedBackup {
+  readonly from?: string | undefined;
+  readonly backup?: string | undefined;
+  readonly run?: RecallRun | undefined;
+}
+
 /** @param present the cluster's claims: a short name must be unique among them too */
 export async function findClaimBackup(
   context: CastleContext,
   name: string,
-  { from, backup }: { readonly from?: string | undefined; readonly backup?: string | undefined },
+  { from, backup, run }: WantedBackup,
   present: readonly Claim[],
 ): Promise<ClaimBackup> {
   const store = openSecretStore(context);
@@ -42,77 +50,72 @@ export async function findClaimBackup(
     backup !== undefined ||
     (from?.endsWith(".age") === false && (await hasBackups().catch(ignoreFailure)) === true);
   const [place, wanted = "newest"] = isPlace ? [from, backup] : [undefined, from];
-  const newest =
-    wanted === "newest" ? await findNewest(context, await open(place), name, present) : undefined;
+  const findNewest = async () => {
+    const storage = await open(place);
+    const read = await (place === undefined
+      ? listUsualCopies(await addStoredAccess(context, store), store, run)
+      : listOwnCopies(context, store, storage));
+    const claim = resolveHeld(read.copies, name, present, { place: storage.description });
+    const chosen = chooseNewest(context, read, claim);
+    return { ...chosen, backup: `${storage.description}/${chosen.backup}` };
+  };
+  const newest = wanted === "newest" ? await findNewest() : undefined;
   const folder = place === undefined || wanted.includes("/") ? "" : `${(await open(place)).description}/`;
   const { backup: named = folder + wanted, foreignOrigin, outdated = [] } = newest ?? {};
-  const { copies = [], definitions = [] } = (await createCopyReader(context, store)(named)) ?? {};
+  const opened = await createCopyReader(context, { store })(named);
+  const { copies = [], definitions = [] } = opened ?? {};
   const held = copies.flatMap((copy) =>
     copy.backup === posix.basename(named) ? { ...copy, foreignOrigin } : [],
   );
-  const source = selectHeld(held, name, present, { place: posix.basename(named) });
-  return { backup: locateBackup(source), copies, held, definitions, source, outdated };
+  const fullName = resolveHeld(held, name, present, { place: posix.basename(named) });
+  const source = known(held.find(({ claim, covers }) => claim === fullName || covers?.includes(fullName)));
+  const loss = newest === undefined && describeLoss(known(chooseCopy(copies, known(opened).reader, source)));
+  if (loss) context.report({ type: "warning", ...loss });
+  return { backup: locateBackup(source), held, definitions, source, outdated };
 }
 
-/** Opens and returns the snapshots that the plan writes, and warns of those that have lost most of their data. */
+/** Opens and returns the snapshots that the plan writes. */
 export async function checkSources(
-  { report }: CastleContext,
-  { held, copies }: ClaimBackup,
+  { held }: ClaimBackup,
   effects: readonly Effect[],
 ): Promise<readonly HeldVolume[]> {
   const written = held.filter(({ snapshot }) =>
     effects.some((one) => one.kind === "restore-volume" && one.snapshot === snapshot),
   );
-  for (const copy of written) {
-    await assertSnapshotsExist(copy.repository, [copy.snapshot]);
-    const fuller = findFullerCopy(copies, copy);
-    if (fuller !== undefined) report({ type: "warning", message: fuller.message, hint: fuller.hint });
-  }
+  for (const copy of written) await assertSnapshotsExist(copy.repository, [copy.snapshot]);
   return written;
 }
 
-async function findNewest(
-  given: CastleContext,
-  storage: BackupStorage,
-  name: string,
-  present: readonly Claim[],
-) {
-  const { copies } = await listOwnCopies(given, openSecretStore(given), storage);
-  const newest = selectHeld(copies, name, present, { place: storage.description });
-  const other = copies.find(
-    ({ claim, taken, foreignOrigin }) =>
-      claim === newest.claim && foreignOrigin !== undefined && new Date(taken) > new Date(newest.taken),
+function chooseNewest({ report }: CastleContext, { copies, reader }: ReadBackups, claim: string) {
+  const chosen = known(chooseCopy(copies, reader, { claim }));
+  for (const warning of explainChoice(chosen)) report({ type: "warning", ...warning });
+  const { copy } = chosen;
+  const outdated = copies.flatMap((one) =>
+    one.backup === copy.backup && chooseCopy(copies, reader, one)?.copy.backup !== copy.backup
+      ? one.claim
+      : [],
   );
-  if (other !== undefined) {
-    const message = `A newer backup of ${other.claim} is not used: it is from another origin, ${other.foreignOrigin}`;
-    given.report({ type: "warning", message, hint: `to use it, add --backup ${other.backup}` });
-  }
-  const outdated = copies.flatMap(({ claim, taken, foreignOrigin }) =>
-    taken > newest.taken && foreignOrigin === newest.foreignOrigin ? claim : [],
-  );
-  return { ...newest, outdated, backup: `${storage.description}/${newest.backup}` };
+  return { backup: copy.backup, foreignOrigin: describeForeign(copy.origin, reader), outdated };
 }
 
 const SOURCE_HINT =
   "castle backup list shows the backups, and those of other clusters need --from, which takes a name from that list, a file or s3://BUCKET/KEY";
 
-export function selectHeld<T extends HeldVolume>(
-  held: readonly T[],
+/** Returns NAMESPACE/CLAIM for a name that the user has typed. @throws CastleError volume/not-found */
+export function resolveHeld(
+  held: readonly HeldVolume[],
   name: string,
   present: readonly Claim[],
   { place, hint = SOURCE_HINT }: { readonly place: string; readonly hint?: string },
-): T {
-  const claims = held
-    .flatMap(({ claim, covers = [] }) => [claim, ...covers])
-    .map((claim) => parseHeldClaim({ claim }));
+): string {
+  const names = [...new Set(held.flatMap(({ claim, covers = [] }) => [claim, ...covers]))];
+  const claims = names.map((claim) => parseHeldClaim({ claim }));
   const fullName = claims.some((claim) => claim.name === name)
     ? formatClaim(resolveClaim(name, [...claims, ...present]))
     : name;
-  const found = held.find(({ claim, covers = [] }) => claim === fullName || covers.includes(fullName));
-  if (found !== undefined) return found;
-  const others = [...new Set(claims.map(formatClaim))].join(", ");
+  if (names.includes(fullName)) return fullName;
   throw new CastleError("volume/not-found", {
-    message: `${place} contains no volume ${JSON.stringify(name)}${others === "" ? "" : `, only ${others}`}`,
+    message: `${place} contains no volume ${JSON.stringify(name)}${names.length === 0 ? "" : `, only ${names.join(", ")}`}`,
     hint,
   });
 }

@@ -1,11 +1,9 @@
 import { groupBy } from "es-toolkit";
 import type { SavedClaim } from "../../../formats/backup/contents.ts";
-import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
+import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { createBarePods } from "../volumes/bare-pods.ts";
-import { markChecked } from "../volumes/claims/checked-mark.ts";
 import { warnOfPopulated } from "../volumes/claims/data-sources.ts";
 import { nameSaved } from "../volumes/claims/definitions.ts";
-import type { Mounted } from "../volumes/claims/mounts.ts";
 import { rankByFolder } from "../volumes/claims/overlap.ts";
 import { type RecoveryHold, releaseHolds } from "../volumes/holds.ts";
 import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
@@ -15,7 +13,7 @@ import { findDatabase } from "../volumes/selection.ts";
 import { stopPods } from "../volumes/stop-workloads.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
 import type { FillSession, Member, RecoverySession } from "./recovery-session.ts";
-import { fillMembers } from "./fill-claims.ts";
+import { fillMembers, markClaim } from "./fill-claims.ts";
 import { moveVolume } from "./move-volume.ts";
 import { recoverDatabase } from "./recover-database.ts";
 import { openMember } from "./open-member.ts";
@@ -95,18 +93,5 @@ async function noteOutcome(
   const written = results.find(({ action }) => action !== "kept");
   const isCopyUnused = results.length > 0 && written === undefined;
   if (isCopyUnused) warnOfPopulated(session.report, recovery.saved.claim, mounted.volume.metadata.name);
-  if (hasData || written !== undefined) await mark(session, mounted, written?.source.snapshot);
-}
-
-/** The claim has its data by now, so a webhook that stays down does not keep its pods waiting. */
-async function mark(session: RecoverySession, mounted: Mounted, snapshot: string | undefined): Promise<void> {
-  const { api, report, signal } = session;
-  await withApiRetry(session, () => markChecked(api, mounted, snapshot, signal)).catch((error: unknown) => {
-    if (!isFailure(error) || error.details["webhook"] === undefined) throw error;
-    const name = formatClaim(mounted.claim);
-    report({
-      type: "warning",
-      message: `${name} has its data, but castle cannot note that on the claim. ${error.message}`,
-    });
-  });
+  if (hasData && written === undefined) await markClaim(session, mounted);
 }

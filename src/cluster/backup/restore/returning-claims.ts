@@ -44,9 +44,9 @@ export async function findReturningClaims(
   if (hasEffect(effects, "restore-etcd") || (!runsUp && listEmptied(castle, effects).length === 0))
     return { effects: [], notes: [], refusals: [] };
   const store = run?.store ?? openSecretStore(context);
-  const open = createCopyReader(context, store, true);
   const isNewEtcd = startsEmptyEtcd(castle, effects);
   const queried = await queryCandidates(run, effects);
+  const open = createCopyReader(context, { store, run: queried && run }, true);
   const uncreated = run && queried && runsUp && !isNewEtcd ? await listUncreated(run, open, queried) : [];
   const candidates: readonly Candidate[] =
     queried?.concat(uncreated) ??

@@ -13,7 +13,6 @@ import { Secret } from "../../../support/secret.ts";
 import { protectFromPruning } from "../volumes/claims/argo.ts";
 import { backsUpVolumes, type Copies } from "../volumes/claims/copies.ts";
 import { createClaim, detachDefinition, nameSaved, readDefinitions } from "../volumes/claims/definitions.ts";
-import type { Copy } from "../volumes/claims/volume-content.ts";
 import { listOverlapping } from "../volumes/claims/overlap.ts";
 import { isOnDataDisk, readClusterUid } from "../../volumes/foreign.ts";
 import { listRecoveries, placeRecoveries } from "../volumes/holds.ts";
@@ -94,9 +93,13 @@ export function findSave(
   backup: Copies | undefined,
 ): SavedState | undefined {
   const save = saves?.[claim];
-  const isNewer = (copy: Copy) =>
-    copy.claim === claim && copy.foreignOrigin === undefined && copy.taken > (save?.taken ?? "");
-  return backup?.copies.some(isNewer) === true ? undefined : save;
+  const own = (backup?.copies ?? []).filter(
+    (copy) => copy.claim === claim && copy.foreignOrigin === undefined,
+  );
+  const index = own.findIndex(({ snapshot }) => snapshot === save?.snapshot);
+  // A save that has expired has only its date.
+  const isFollowed = index < 0 ? own.some(({ taken }) => taken > (save?.taken ?? "")) : index > 0;
+  return isFollowed ? undefined : save;
 }
 
 function mayHaveCopy({ claim: { metadata, spec }, place }: SavedClaim): boolean {

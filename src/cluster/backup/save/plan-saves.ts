@@ -1,5 +1,7 @@
 import { addStoredAccess } from "../location/access.ts";
 import { listWithinTimeout } from "../find-backups.ts";
+import { recallLineage } from "../lineage/lineage.ts";
+import { findStaleLocation } from "../lineage/stale-location.ts";
 import { openBackupStorage } from "../open-storage.ts";
 import { assertAccepted, locateUsualFolder } from "../location/folder.ts";
 import type { CastleContext } from "../../context/context.ts";
@@ -134,7 +136,8 @@ function describeSaves(
   ].filter((note) => note !== false);
 }
 
-async function checkLocation(given: CastleContext, { store }: CastleRun): Promise<Obstacle | undefined> {
+async function checkLocation(given: CastleContext, run: CastleRun): Promise<Obstacle | undefined> {
+  const { store, castle } = run;
   const context = await addStoredAccess(given, store);
   const folder = locateUsualFolder(context);
   // A lab ends with the job too.
@@ -151,8 +154,14 @@ async function checkLocation(given: CastleContext, { store }: CastleRun): Promis
       reason: `the backup location cannot be read: ${listing.unreachable}`,
       hint: "check the location with castle backup list",
     };
-  const [foreign] = await collectProblems(() =>
-    resolveRecipients(context, store, openBackupStorage(context)),
-  );
+  const storage = openBackupStorage(context);
+  const [foreign] = await collectProblems(async () => {
+    const stale = await findStaleLocation(
+      { storage, castle: castle.name },
+      (await recallLineage(run)).lineage,
+    );
+    if (stale !== undefined) throw stale;
+    await resolveRecipients(context, store, storage);
+  });
   return foreign && toObstacle(foreign);
 }

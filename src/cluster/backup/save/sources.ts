@@ -4,14 +4,14 @@ import { find, list } from "../../../clients/kubernetes/model/read.ts";
 import { PersistentVolumeClaims } from "../../../clients/kubernetes/model/storage.ts";
 import { volumePath } from "../../../manifests/platform/storage/layout.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { isFailure } from "../../../support/errors/failure.ts";
+import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
 import { findFolder } from "../../volumes/foreign.ts";
 import { volumeShape } from "../../../formats/secrets/external-volumes.ts";
 import { readInventory } from "../../volumes/inventory.ts";
-import { runInMover } from "../../volumes/mover.ts";
+import { type Bind, runInMover } from "../../volumes/mover.ts";
 import { listPersistentVolumes, selectByClaim } from "../../volumes/persistent-volumes.ts";
-import type { HeldVolume, SavedClaim } from "../../../formats/backup/contents.ts";
-import { findRestoredSnapshot } from "../volumes/claims/checked-mark.ts";
+import type { Births, HeldVolume, SavedClaim } from "../../../formats/backup/contents.ts";
+import { describeClaim } from "../volumes/claims/checked-mark.ts";
 import { assertOutsideKubelet, type Mounted, mountClaim, runOnVolume } from "../volumes/claims/mounts.ts";
 import {
   type ClaimRun,
@@ -21,7 +21,9 @@ import {
   snapshotFiles,
 } from "../volumes/claims/snapshot-claims.ts";
 import { HOST } from "../volumes/claims/temporary-pods.ts";
-import { inspectContent } from "../volumes/claims/volume-content.ts";
+import { inspectContent, RESERVED } from "../volumes/claims/volume-content.ts";
+import { Watcher } from "../volumes/point-in-time/watcher.ts";
+import { isFileShare } from "../volumes/selection.ts";
 import { parseHeldClaim } from "../restore/place-volumes.ts";
 import { takeSnapshot } from "../volumes/take-snapshot.ts";
 import { exposeChanges, flushWrites } from "./changed-files.ts";
@@ -62,7 +64,7 @@ async function openDiskFolder(run: ClaimRun, name: string): Promise<Source | und
   const nodes = disks.filter(isCandidate).map(({ node }) => node);
   const inventory = await readInventory(api, { nodes, measure: true, signal });
   const [folder] = inventory.disks.flatMap(({ volumes }) => selectByClaim(volumes, claim));
-  const disk = disks.find(({ node }) => node === folder?.node)?.disk;
+  const { disk, filled } = disks.find(({ node }) => node === folder?.node) ?? {};
   if (folder === undefined || disk === undefined) {
     const message = inventory.unreadable[0]?.error.message ?? unreachable.find(isCandidate)?.reason;
     if (message !== undefined) throw new CastleError("volume/unreachable", { message });
@@ -70,9 +72,15 @@ async function openDiskFolder(run: ClaimRun, name: string): Promise<Source | und
   }
   const onDisk = (script: string, args: readonly string[]) =>
     runInMover(api, { node: folder.node, script, args, env: { FOLDER: volumePath(claim) }, signal });
+  const births = await readBirths(run, folder.node, {
+    source: HOST + volumePath(claim),
+    target: volumePath(claim),
+  });
   const read = async (reading: ClaimRun, flags: readonly string[]) => ({
     ...(await takeSnapshot(reading, folder, [...flags, volumePath(claim)])),
     disk,
+    births,
+    filledAt: filled?.get(name),
     diskBytes: folder.bytes,
   });
   const started = await flushWrites(onDisk);
@@ -83,6 +91,13 @@ async function openDiskFolder(run: ClaimRun, name: string): Promise<Source | und
     readRunning: (reading) => read(reading, []),
     readStopped: async (reading) => read(reading, await exposeChanges(onDisk, started)),
   };
+}
+
+/** Without it, a volume that was wiped before its save would count as intact once castle has filled the next one. */
+async function readBirths({ pods }: ClaimRun, node: string, bind: Bind): Promise<Births | undefined> {
+  const watcher = await Watcher.open(pods, node, bind).catch(ignoreFailure);
+  const listing = watcher?.request("begin", { excluded: RESERVED }).finally(() => watcher.close());
+  return (await listing?.catch(ignoreFailure))?.births;
 }
 
 interface ClaimOptions extends Omit<ClaimToSave, "definition"> {
@@ -128,13 +143,15 @@ async function openClaim(
     const writable = { ...mounted, via: { ...via, bind: { ...via.bind, isWritable: true } } };
     return (script: string, args: readonly string[]) => runOnVolume(run, writable, script, args);
   };
+  const births = isFileShare(first.volume.spec)
+    ? undefined
+    : await readBirths(run, first.node, first.via.bind);
   const started = await flushWrites(onVolume(first));
   const readStopped: Source["readStopped"] = async (reading) => {
     const mounted = first.isBorrowed ? await mount(first.node) : first;
     const held = await snapshotFiles(reading, mounted, await exposeChanges(onVolume(mounted), started));
     const request = await find(api, PersistentVolumeClaims, { ...claim, signal });
-    const restoredFrom = request && findRestoredSnapshot(request, held.disk);
-    return { ...held, claimUid: request?.metadata.uid || undefined, restoredFrom };
+    return { ...held, ...(request && describeClaim(request, held.disk)), births };
   };
   return {
     claim: name,

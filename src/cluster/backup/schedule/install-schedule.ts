@@ -1,5 +1,7 @@
 import { isFormerValue } from "../../../formats/secrets/former-value.ts";
 import { sealConfiguration } from "../files/archive.ts";
+import { resolveRetention } from "../files/retention.ts";
+import { readLineage } from "../lineage/lineage.ts";
 import { nameHypervisor } from "../../../formats/backup/origin.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { warnOnFailure } from "../../../support/journal/step.ts";
@@ -127,7 +129,7 @@ export async function planProtection(
   { castle, infrastructure }: Pick<CastleRun, "castle" | "infrastructure">,
   access: ScheduleAccess,
 ): Promise<Omit<Protection, "recipient">> {
-  const { to: place = "", keep: count, keepDays: days } = castle.backup;
+  const { to: place = "" } = castle.backup;
   const alerts = [
     ...(["ping", "metrics"] as const).flatMap((key) => (castle.backup[key] ? `backup.${key}` : [])),
     ...listJobReceivers(castle).map(({ name }) => toReceiverKey(name)),
@@ -139,7 +141,7 @@ export async function planProtection(
     ...(alerts.length > 0 && { alerts }),
     ...(isMonitored(castle) && { alertmanagerKeys: listReceiverNames(castle).map(toReceiverKey) }),
     ...("privateKey" in reached ? { sftp: reached } : { s3: settingsShape.shape.s3.parse(reached) }),
-    retention: { ...(count === undefined ? {} : { count }), ...(days === undefined ? {} : { days }) },
+    retention: resolveRetention(castle.backup),
   };
 }
 
@@ -171,6 +173,7 @@ async function buildSettings(
     manifest: { castle: castle.name, cluster, authority, talos: castle.talos.version },
     ...(await planProtection(run, access)),
     hypervisor: nameHypervisor(castle),
+    lineage: await readLineage(run),
     recipient,
     formerRecipients: await listFormerRecipients(run.store),
     volumesKey: volumesKey?.reveal(),

@@ -6,6 +6,7 @@ import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts
 import { buildAccount } from "../../volumes/storage-class.ts";
 import { SECTION_ANNOTATION, MEMORY_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 import { MEMORY_STEP_MIB } from "./memory.ts";
+import { LINEAGE_RECORD } from "../../../formats/backup/lineage.ts";
 import { SCHEDULE_FILES } from "../../../formats/backup/schedule.ts";
 import { SETTINGS_FOLDER } from "./settings.ts";
 import { formatSection, METRICS_PORT, SCHEDULE_NAME } from "./status.ts";
@@ -17,6 +18,12 @@ const RULES = [
   allow("", ["nodes"], ["get"]),
   allow("", ["persistentvolumes", "persistentvolumeclaims", "services"], ["list"]),
 ];
+/** Kubernetes cannot limit `create` to one name. */
+const LINEAGE_RULES = [
+  allow("", ["configmaps"], ["create"]),
+  { ...allow("", ["configmaps"], ["get", "patch"]), resourceNames: [LINEAGE_RECORD.name] },
+];
+
 /** For the movers, and to mount claims, run hooks and stop pods in any namespace. */
 const VOLUME_RULES = [
   allow("", ["pods"], ["get", "list", "create", "delete"]),
@@ -93,7 +100,7 @@ export function buildSchedule(
     },
   };
   const account = buildAccount(SCHEDULE_NAME, {
-    cluster: [...RULES, ...VOLUME_RULES],
+    cluster: [...RULES, ...LINEAGE_RULES, ...VOLUME_RULES],
     local: [
       allow("", ["pods"], ["list", "delete"]),
       allow("batch", ["jobs"], ["get"]),

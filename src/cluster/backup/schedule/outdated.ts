@@ -1,7 +1,9 @@
 import type { SecretStore } from "../../../clients/secrets/store.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { Report } from "../../../support/journal/step.ts";
-import { keepsAll, type Retention } from "../files/retention.ts";
+import type { Retention } from "../../../formats/backup/schedule.ts";
+import { isFromBefore060 } from "../../../formats/backup/sidecars.ts";
+import { keepsAll } from "../files/retention.ts";
 import type { BackupPlace } from "../files/rotated-secrets.ts";
 import { readBackups } from "../files/stored-backups.ts";
 import { readOutdatedProtection } from "../take/protection.ts";
@@ -25,13 +27,13 @@ async function hasOutdatedSchedule({ store, storage }: ScheduledPlace): Promise<
 }
 
 /**
- * The CronJob of 0.5.0 deletes each of its snapshots whose backup is gone, even the last copy of a claim. That release's
- * backups lack `lastUnchecked`. Without any of them, the location has no such snapshot.
+ * The CronJob of 0.5.0 deletes each of its snapshots whose backup is gone, even the last copy of a claim. Without a
+ * backup of that release, the location has no such snapshot.
  */
 async function endangersSnapshots(place: ScheduledPlace): Promise<boolean> {
   if (!(await hasOutdatedSchedule(place))) return false;
   const backups = await readBackups(place.storage, place.castle, 0);
-  return backups.some(({ origin }) => origin?.lastUnchecked === undefined);
+  return backups.some(({ origin }) => isFromBefore060(origin));
 }
 
 /** @throws CastleError backup/schedule */

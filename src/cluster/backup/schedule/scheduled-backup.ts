@@ -1,13 +1,16 @@
 import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
-import { dateBackup } from "../files/date-backup.ts";
+import { deriveLineage } from "../../../formats/backup/origin.ts";
+import type { StoreRun, WrittenBackup } from "../files/store-backup.ts";
+import { readClusterLineage, writeClusterLineage } from "../lineage/cluster-record.ts";
+import { findStaleLocation } from "../lineage/stale-location.ts";
 import { createS3Storage, parseS3Address } from "../../../clients/storage/s3/s3.ts";
 import { parseSftpAddress } from "../../../clients/storage/sftp/address.ts";
 import { createSftpStorage } from "../../../clients/storage/sftp/sftp.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
-import { runStep } from "../../../support/journal/step.ts";
+import { runStep, warnOnFailure } from "../../../support/journal/step.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { Nodes } from "../../../clients/kubernetes/model/core.ts";
 import { objectPath } from "../../../clients/kubernetes/model/kind.ts";
@@ -20,7 +23,7 @@ import { Secret } from "../../../support/secret.ts";
 import { waitForMovers } from "../volumes/backup-lock.ts";
 import { SCHEDULE_FILES, type ScheduleSettings, settingsShape } from "../../../formats/backup/schedule.ts";
 import { SCHEDULED } from "./status.ts";
-import { type WrittenBackup, writeBackup } from "../volumes/write-backup.ts";
+import { writeBackup } from "../volumes/write-backup.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
 import { NodeClients } from "../../infrastructure/node-clients.ts";
@@ -92,15 +95,16 @@ async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<Wr
     /\((v.+)\)/.exec((await readNodeInfo(run, node.name)).osImage) ?? [];
   const storage = await openStorage(run, settings);
   const { castle, cluster } = settings.manifest;
-  const { taken, correctDates } = await dateBackup(
-    { storage, castle },
-    { cluster, hypervisor },
-    now().getTime(),
-  );
+  const given = settings.lineage ?? { id: deriveLineage({ cluster, hypervisor }) };
+  const lineage = { ...((await readClusterLineage(api, signal)) ?? given), hypervisor };
+  const stale = await findStaleLocation({ storage, castle }, lineage);
+  if (stale !== undefined) throw stale;
+  const remember: StoreRun["remember"] = (last) =>
+    warnOnFailure(report, writeClusterLineage(api, { ...lineage, counter: last.counter, last }, signal));
   const manifest = {
     format: 1,
     ...settings.manifest,
-    taken: taken.toISOString(),
+    taken: now().toISOString(),
     talos,
     kubernetes,
     etcd: { revision: String(history.revision), objects: history.objects },
@@ -117,10 +121,10 @@ async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<Wr
       storage,
       retention,
       recipient,
-      hypervisor,
+      lineage,
+      remember,
       report,
       now,
-      correctDates,
       signal,
       cluster: { api, nodes, openRepository, selection: settings.selection, rereads: true },
     },

@@ -27,6 +27,7 @@ import {
   readSavedProtection,
   replaceRecipients,
 } from "../take/protection.ts";
+import { prepareSchedule } from "../lineage/lineage.ts";
 import type { Protection } from "../../../formats/backup/schedule.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { hasEffect } from "../../infrastructure/effects.ts";
@@ -154,6 +155,9 @@ async function updateSchedule(
       const recipient = await (before === undefined
         ? resolveRecipients(context, store, storage)
         : agreeOnRecipients(context, run, before, identity));
+      await withApiRetry(run, () =>
+        prepareSchedule(edited, api, before?.place === backup.to ? undefined : storage),
+      );
       await withApiRetry(run, () => installSchedule(edited, api, { spec, recipient, access, volumesKey }));
       // The cluster cannot decrypt earlier backups to find out whether they are its own.
       if (checked !== undefined) await warnOnFailure(report, describeBackups(context, access, identity));

@@ -1,11 +1,11 @@
-import { readRetentionPlan } from "../files/apply-retention.ts";
 import type { BackupDraft } from "../files/archive.ts";
+import { CLOCK_TOLERANCE_MS } from "../files/clock.ts";
 import { completeBackups } from "../files/complete-backups.ts";
-import { dateBackup } from "../files/date-backup.ts";
-import { CLOCK_TOLERANCE_MS, isMisdated } from "../files/order.ts";
-import { isSameOrigin } from "../files/origin.ts";
-import { nameHypervisor, type Origin } from "../../../formats/backup/origin.ts";
-import { keepsAll, type Retention } from "../files/retention.ts";
+import { toOrigin } from "../files/origin.ts";
+import { placeAfter } from "../../../formats/backup/order.ts";
+import type { Retention } from "../../../formats/backup/schedule.ts";
+import { keepsAll, planRetention } from "../files/retention.ts";
+import type { StoreRun, WrittenBackup } from "../files/store-backup.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { readBackups } from "../files/stored-backups.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
@@ -27,7 +27,7 @@ import { readComponentImages, versionOfImage } from "../../../clients/talos/comp
 import { getVersion } from "../../../clients/talos/machine.ts";
 import { readCredentials } from "../../../clients/talos/talosconfig.ts";
 import { ensureVolumesKey } from "../volumes/repository.ts";
-import { type WrittenBackup, writeBackup, type BackupTarget } from "../volumes/write-backup.ts";
+import { writeBackup } from "../volumes/write-backup.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { localKubeconfig } from "../../infrastructure/client-config.ts";
 import { readInterruptedRestore, resumeCommand } from "../../infrastructure/ledger/unfinished.ts";
@@ -39,7 +39,8 @@ import type { Versions } from "../../../spec/versions.ts";
 
 /** What a backup needs. */
 export interface BackupRun
-  extends Pick<CastleRun, "castle" | "infrastructure" | "store" | "report" | "now" | "signal"> {
+  extends Pick<CastleRun, "castle" | "infrastructure" | "store" | "report" | "now" | "signal">,
+    Pick<StoreRun, "lineage" | "remember"> {
   /** castle.yaml, as its author wrote it. */
   readonly spec: string;
   /** The age identity that opens earlier backups. */
@@ -98,9 +99,10 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
         };
       },
     );
-    const { taken, ...clock } = await chooseDate(run, bundle, clockError);
+    const now = chooseClock(run, clockError);
+    const taken = now();
     const written = await writeWithVolumes(
-      { ...run, ...clock },
+      { ...run, now },
       secrets,
       buildDraft(run, { ...versions, reading, taken, secrets, bundle }),
     );
@@ -110,25 +112,15 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
   }
 }
 
-async function chooseDate(run: BackupRun, bundle: Secret, clockError: number) {
-  const { castle, storage, report } = run;
-  const isWrong = Math.abs(clockError) > CLOCK_TOLERANCE_MS;
-  if (isWrong) {
-    report({
-      type: "warning",
-      message: `This machine's clock is ${Math.round(Math.abs(clockError) / 60_000)} minutes ${clockError > 0 ? "ahead of" : "behind"} the cluster's, so the backup's date may be wrong`,
-      hint: "correct this machine's clock; if it is right, check the time servers in network.ntp",
-    });
-  }
-  const [time, error] = [run.now().getTime(), isWrong ? clockError : 0];
-  const place = { storage, castle: castle.name };
-  const dated = await dateBackup(place, nameWriter(castle, bundle), time, time - error);
-  // By the earlier clock, fewer backups expire.
-  return { ...dated, now: () => new Date(run.now().getTime() - Math.max(0, error)) };
-}
-
-function nameWriter(castle: BackupRun["castle"], bundle: Secret): Origin {
-  return { cluster: clusterIdentity(bundle).id, hypervisor: nameHypervisor(castle) };
+/** The earlier of this machine's and the cluster's, by which fewer backups expire. */
+function chooseClock({ now, report }: BackupRun, clockError: number): () => Date {
+  if (Math.abs(clockError) <= CLOCK_TOLERANCE_MS) return now;
+  report({
+    type: "warning",
+    message: `This machine's clock is ${Math.round(Math.abs(clockError) / 60_000)} minutes ${clockError > 0 ? "ahead of" : "behind"} the cluster's, so the backup's date may be wrong`,
+    hint: "correct this machine's clock; if it is right, check the time servers in network.ntp",
+  });
+  return () => new Date(now().getTime() - Math.max(0, clockError));
 }
 
 type CheckRun = Pick<BackupRun, "castle" | "infrastructure" | "store" | "signal" | "save">;
@@ -165,18 +157,17 @@ async function assertVolumesRestored(run: CheckRun): Promise<void> {
 }
 
 async function writeWithVolumes(
-  run: BackupRun & Pick<BackupTarget, "correctDates">,
+  run: BackupRun,
   secrets: Map<string, Secret>,
   draft: BackupDraft,
 ): Promise<WrittenBackup> {
   const { castle, storage, identity, retention } = run;
-  const target = { ...run, hypervisor: nameHypervisor(castle) };
   if (!keepsAll(retention))
     await completeBackups(storage, await readBackups(storage, castle.name), { identity, saves: true });
   const kubeconfig = secrets.get("kubeconfig");
   const nodes = listStorageNodes(run.castle).map(({ name }) => name);
   if (kubeconfig === undefined) {
-    if (nodes.length === 0) return writeBackup(target, draft);
+    if (nodes.length === 0) return writeBackup(run, draft);
     throw new CastleError("lifecycle/not-raised", {
       message: `The volumes of cluster ${run.castle.name} cannot be read: ${run.store.description} has no kubeconfig`,
       hint: "castle up",
@@ -189,30 +180,22 @@ async function writeWithVolumes(
     return openVolumeRepository(run, storage, key);
   };
   return withApi(await localKubeconfig(run, kubeconfig), (api) =>
-    writeBackup(
-      { ...target, cluster: { api, nodes, openRepository, selection: castle.backup.volumes } },
-      draft,
-    ),
+    writeBackup({ ...run, cluster: { api, nodes, openRepository, selection: castle.backup.volumes } }, draft),
   );
 }
 
 /** Names of the backups that the retention rules would delete if a backup were taken now. */
 export async function previewRetention(
-  run: Pick<BackupRun, "castle" | "storage" | "retention" | "now" | "store">,
+  run: Pick<BackupRun, "castle" | "storage" | "retention" | "now" | "lineage">,
   loadIdentity: () => Promise<Secret>,
 ): Promise<readonly string[]> {
-  const { castle, storage, retention, now, store } = run;
+  const { castle, storage, retention, lineage, now } = run;
   const stored = await readBackups(storage, castle.name);
-  const bundle = stored.length === 0 ? undefined : await store.get("talos-secrets");
-  if (bundle === undefined || keepsAll(retention)) return [];
+  if (stored.length === 0 || keepsAll(retention)) return [];
   const kept = await completeBackups(storage, stored, { identity: await loadIdentity(), saves: false });
-  const writer = nameWriter(castle, bundle);
-  const own = kept.find((one) => isSameOrigin(one.origin, writer) && !isMisdated(one, kept, now()));
-  const taken = new Date(Math.max(now().getTime(), (own?.taken.getTime() ?? 0) + 1));
-  const origin = { ...writer, hasVolumes: false, lastUnchecked: taken.toISOString() };
-  // Assumes that it reads the same disks as the newest one.
-  const next = { name: "", taken, bytes: 0, proof: undefined, volumes: own?.volumes, origin };
-  return (await readRetentionPlan({ ...run, castle: castle.name, writer }, [next, ...kept])).removed;
+  const origin = { ...toOrigin("", lineage), ...placeAfter(kept), hasVolumes: false };
+  const next = { name: "", taken: now(), bytes: 0, proof: undefined, origin };
+  return planRetention([next, ...kept], { lineage: lineage.id, retention, now: now() }, []).removed;
 }
 
 export async function readSecrets(store: SecretStore): Promise<Map<string, Secret>> {

@@ -103,6 +103,10 @@ export function assertCurrentIdentity(own: string, former: readonly string[] = [
   });
 }
 
+const RULES = ["count", "days", "daily", "weekly", "monthly"] as const;
+/** Without `keepMonthly`, the monthly snapshots of a year stay. */
+const UNSET_RULES = { monthly: 12 };
+
 /** The changes that need the user's agreement. Each completes "This will …". */
 export function describeWeakening(
   before: Protection,
@@ -111,7 +115,8 @@ export function describeWeakening(
   const [from, to] = [before, after].map(({ place, s3 }) =>
     s3 === undefined ? place : `${place} at ${s3.endpoint}`,
   );
-  const isShorter = (key: "count" | "days") => (after.retention[key] ?? 0) < (before.retention[key] ?? 0);
+  const [was, is] = [before, after].map(({ retention }) => ({ ...UNSET_RULES, ...retention }));
+  const isShorter = RULES.some((key) => (is?.[key] ?? 0) < (was?.[key] ?? 0));
   const { include = [], exclude = [] } = after.selection ?? {};
   const dropped = [
     ...(before.selection?.include ?? []).filter((entry) => !include.includes(entry)),
@@ -125,7 +130,7 @@ export function describeWeakening(
     from !== to && `send scheduled backups to ${to} instead of ${from}`,
     describeNewKey(before, after),
     !keepsAll(after.retention) &&
-      (keepsAll(before.retention) || isShorter("count") || isShorter("days")) &&
+      (keepsAll(before.retention) || isShorter) &&
       `keep ${describeRetention(after)} instead of ${describeRetention(before)}`,
   ].filter((change) => change !== false);
 }
@@ -141,10 +146,12 @@ function describeNewKey({ s3, sftp }: Protection, after: Pick<Protection, "s3" |
   );
 }
 
-function describeRetention({ retention: { count, days } }: Pick<Protection, "retention">): string {
+function describeRetention({ retention }: Pick<Protection, "retention">): string {
+  const { count, days } = retention;
   const rules = [
     count !== undefined && `the last ${count} backups`,
     days !== undefined && `backups for ${days} days`,
+    ...RULES.slice(2).map((tier) => retention[tier] !== undefined && `${retention[tier]} ${tier} backups`),
   ];
-  return rules.filter((rule) => rule !== false).join(" and ") || "all backups";
+  return keepsAll(retention) ? "all backups" : rules.filter((rule) => rule !== false).join(" and ");
 }

@@ -1,6 +1,15 @@
 import { backupFileName } from "../../../formats/backup/file-name.ts";
 import { sendPing, warnOfPing } from "../files/ping.ts";
-import type { Retention } from "../files/retention.ts";
+import type { Lineage } from "../../../formats/backup/lineage.ts";
+import { nameHypervisor } from "../../../formats/backup/origin.ts";
+import type { Retention } from "../../../formats/backup/schedule.ts";
+import { resolveRetention, type RetentionKeys } from "../files/retention.ts";
+import { writeClusterLineage } from "../lineage/cluster-record.ts";
+import { type RecallRun, readStoredLineage, recallLineage, saveLineage } from "../lineage/lineage.ts";
+import { findStaleLocation } from "../lineage/stale-location.ts";
+import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
+import { warnOnFailure } from "../../../support/journal/step.ts";
+import { known } from "../../../spec/known.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import type { SecretStore } from "../../../clients/secrets/store.ts";
 import { assertAccepted, describeUsualPlace, locateUsualFolder } from "../location/folder.ts";
@@ -20,7 +29,6 @@ import {
 import { resolveSafeRetention } from "../schedule/outdated.ts";
 import type { SaveRequest } from "../save/save-request.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
-import type { Castle } from "../../../spec/castle.ts";
 import { expandValues } from "../../../spec/locked-files.ts";
 import { checkSecrets } from "../../secrets/current-secrets.ts";
 import { recordRecipient, resolveRecipients } from "./recipients.ts";
@@ -28,13 +36,13 @@ import { formatRecoveryList, takeRecoveryList } from "./recovery-list.ts";
 import { warnOfUntested } from "../../config/untested-warning.ts";
 
 /** Each overrides the section `backup` of castle.yaml. */
-export interface BackupOptions {
+export interface BackupOptions extends RetentionKeys {
   readonly to?: string;
-  readonly keep?: number;
-  readonly keepDays?: number;
 }
 
-interface BackupRequest extends BackupOptions {
+export interface BackupRequest extends BackupOptions {
+  /** The owner confirms that the usual location lacks the cluster's last backup. */
+  readonly newLocation?: boolean;
   readonly save?: SaveRequest;
 }
 
@@ -49,14 +57,32 @@ export async function takeBackup(
   run?: CastleRun,
 ): Promise<BackupLocation & CreatedBackup> {
   const { castle, text: spec, report, now, signal } = run === undefined ? context : { ...context, ...run };
-  const { storage, retention, isUsual } = openTarget(context, options);
+  const target = openTarget(context, options);
+  const { storage, retention, isUsual } = target;
   const infrastructure = run?.infrastructure ?? (await requireInfrastructure(context));
   if (run === undefined) await checkSecrets(context);
   const store = run?.store ?? openSecretStore(context, report);
   await openSecrets({ castle, infrastructure, store, signal, save });
   await prepareSftp(context, store, storage);
   const place = { store, storage, castle: castle.name, report };
+  const access = { castle, infrastructure, store, signal };
+  const { lineage, responds } = await checkLineage(access, target, options);
+  const stored = await readStoredLineage(store);
+  // The store is in Git, so it is written only if it lacks the lineage, or if etcd may be about to be deleted.
+  const isCopied =
+    save !== undefined || stored?.id !== lineage.id || stored.hypervisor !== lineage.hypervisor;
+  const remember = async (backup: NonNullable<Lineage["last"]>) => {
+    const next = { ...lineage, counter: backup.counter, ...(isUsual && { last: backup }) };
+    if (responds)
+      await warnOnFailure(
+        report,
+        queryRunningCluster(access, (api, brief) => writeClusterLineage(api, next, brief)),
+      );
+    if (isCopied) await warnOnFailure(report, saveLineage(store, next));
+  };
   const created = await createBackup({
+    lineage,
+    remember,
     castle,
     infrastructure,
     store,
@@ -79,6 +105,20 @@ export async function takeBackup(
   return { ...created, storage };
 }
 
+/** @throws CastleError backup/stale-location */
+async function checkLineage(
+  run: RecallRun,
+  { storage, isUsual }: OpenedTarget,
+  { newLocation = false }: BackupRequest,
+) {
+  const { responds, ...recalled } = await recallLineage(run);
+  const lineage = { ...known(recalled.lineage), hypervisor: nameHypervisor(run.castle) };
+  const stale =
+    isUsual && !newLocation && (await findStaleLocation({ storage, castle: run.castle.name }, lineage));
+  if (stale) throw stale;
+  return { lineage, responds };
+}
+
 /** Pings only without a schedule. Otherwise a manual backup would hide that the scheduled ones have stopped. */
 async function ping(
   { castle, report, signal }: Pick<CastleRun, "castle" | "report" | "signal">,
@@ -98,17 +138,20 @@ async function ping(
 /** Where `takeBackup` would write, and the backups that it would delete. */
 export async function planBackup(
   context: CastleContext,
-  options: BackupOptions,
+  options: BackupRequest,
 ): Promise<BackupLocation & Pick<CreatedBackup, "removed">> {
   const { castle, now, report } = context;
-  const { storage, retention: wanted } = openTarget(context, options);
+  const target = openTarget(context, options);
+  const { storage, retention: wanted } = target;
   const name = backupFileName({ castle: castle.name, taken: now() });
   await checkSecrets(context);
   const store = openSecretStore(context, report);
-  await assertBackupPossible({ ...context, store, infrastructure: await requireInfrastructure(context) });
+  const run = { ...context, store, infrastructure: await requireInfrastructure(context) };
+  await assertBackupPossible(run);
+  const { lineage } = await checkLineage(run, target, options);
   await resolveRecipients(context, store, storage);
   const retention = await resolveSafeRetention({ store, storage, castle: castle.name, report }, wanted);
-  const removed = await previewRetention({ castle, storage, retention, now, store }, () =>
+  const removed = await previewRetention({ castle, storage, retention, now, lineage }, () =>
     loadUserIdentity(context, name),
   );
   return { storage, name, removed };
@@ -127,7 +170,8 @@ export function openTarget(context: CastleContext, options: BackupOptions): Open
   return {
     storage,
     isUsual,
-    retention: resolveRetention(isUsual ? context.castle.backup : undefined, options),
+    // In another location, such as an archive, only flags delete backups.
+    retention: resolveRetention(isUsual ? context.castle.backup : {}, options),
   };
 }
 
@@ -148,14 +192,4 @@ async function prepareSftp(
       hint: error.hint ?? "",
     });
   });
-}
-
-/** @param backup undefined for another location, such as an archive, where only flags delete backups */
-function resolveRetention(
-  backup: Castle["backup"] | undefined,
-  { keep, keepDays }: BackupOptions,
-): Retention {
-  const count = keep ?? backup?.keep;
-  const days = keepDays ?? backup?.keepDays;
-  return { ...(count === undefined ? {} : { count }), ...(days === undefined ? {} : { days }) };
 }

@@ -6,15 +6,17 @@ import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import type { Exec } from "../../../clients/kubernetes/pod-exec.ts";
 import { abortAfter } from "../../../support/abort-after.ts";
 import { tryPoll } from "../../../support/poll.ts";
-import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
+import { STORAGE_NAMESPACE, type VolumeLocation } from "../../../manifests/platform/storage/layout.ts";
 import { assertSucceeded, openInMover, runInMover } from "../../volumes/mover.ts";
 
 interface LockedDisk {
   readonly node: string;
   /** The disk's ID. */
   readonly disk: string;
-  /** The snapshots that were restored to it. */
+  /** The snapshots that 0.6.0 or an earlier release has restored to it. */
   readonly restored: readonly string[];
+  /** When castle last filled each folder, in Unix seconds, by NAMESPACE/CLAIM. */
+  readonly filled: ReadonlyMap<string, number>;
 }
 
 export interface LockedDisks {
@@ -26,20 +28,24 @@ export interface LockedDisks {
 const LOCK = { namespace: STORAGE_NAMESPACE, name: "backup" };
 
 /**
- * Prints the disk's ID and the snapshots that were restored to it, and waits. The ID is the target of a link, which
+ * Prints the disk's ID and the entries of its folder `restored`, and waits. The ID is the target of a link, which
  * takes no block and so fits on a full disk.
  */
 const HOLD = `[ -L disk-id ] || ln -s "$1" disk-id || true; echo $(readlink disk-id || echo "$1") $(ls restored 2>/dev/null); cat`;
 
-/** Lets later backups of this disk take the place of the snapshot. If this fails, the snapshot only stays longer. */
-export async function markRestored(
+/**
+ * Records as restored/NAMESPACE_CLAIM_SECONDS that castle has written the claim's new folder, so that the next backup does
+ * not report that as a loss. Call this just before the folder is put in place. A failure only leaves that report.
+ */
+export async function markFilled(
   api: KubernetesApi,
-  node: string,
-  snapshot: string,
+  { claim, node }: VolumeLocation,
   signal: AbortSignal,
 ): Promise<void> {
-  const script = 'mkdir -p restored; : >"restored/$1"';
-  await runInMover(api, { node, script, args: [snapshot], signal }).catch(ignoreFailure);
+  const script = 'mkdir -p restored; rm -f "restored/$1"*; : >"restored/$1$(date +%s)"';
+  await runInMover(api, { node, script, args: [`${claim.namespace}_${claim.name}_`], signal }).catch(
+    ignoreFailure,
+  );
 }
 
 /** Waits until each node's mover runs a command, because a pod's status is stale after a restart. A timeout is no error. */
@@ -76,8 +82,12 @@ export async function lockDisks(
       const line = await createInterface({ input: exec.stdout })[Symbol.asyncIterator]().next();
       if (line.done === true) assertSucceeded(node, await exec.finished);
       else {
-        const [disk = "", ...restored] = line.value.split(" ");
-        disks.push({ node, disk, restored });
+        const [disk = "", ...entries] = line.value.split(" ");
+        const marks = entries.map((entry) => entry.split("_"));
+        const filled = new Map(
+          marks.map(([namespace, name, time]) => [`${namespace}/${name}`, Number(time)]),
+        );
+        disks.push({ node, disk, filled, restored: entries.filter((entry) => !entry.includes("_")) });
       }
     } catch (error) {
       if (!isFailure(error) || error.code === "volume/busy") {

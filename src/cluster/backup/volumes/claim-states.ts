@@ -1,7 +1,8 @@
 import { describeConsistency, describeInconsistentDatabase } from "../files/consistency.ts";
-import { describeSize, findLoss, mergeCopies, type StoredCopy } from "../files/copies.ts";
-import { describeOrigin, isSameOrigin } from "../files/origin.ts";
-import type { StoredBackup } from "../files/stored-backups.ts";
+import { chooseCopy, type ChosenCopy, toLossFinding } from "../files/choose-copy.ts";
+import { describeSize, type StoredCopy } from "../files/copies.ts";
+import { describeForeign } from "../files/origin.ts";
+import type { ReadBackups } from "../find-backups.ts";
 import { isChecked, wasRestoredFrom } from "./claims/checked-mark.ts";
 import { type Choice, findDatabase, type SurveyedClaim } from "./selection.ts";
 import type { ClaimState } from "../../volumes/documents.ts";
@@ -10,27 +11,19 @@ export const NOT_READ = "the newest backup could not read it";
 
 export type Subject = Choice & Pick<SurveyedClaim, "claim"> & Partial<Pick<SurveyedClaim, "request">>;
 
-/**
- * Combines what castle.yaml selects with what the backups contain.
- * @param backups the cluster's own first, then the newest; undefined if they cannot be listed
- * @param all from `listCopies`
- */
-export function findClaimState(
-  subject: Subject,
-  backups: readonly StoredBackup[] | undefined,
-  all = mergeCopies(backups ?? []),
-): ClaimState {
+/** Combines what castle.yaml selects with what the backups contain. @param read undefined if they cannot be listed */
+export function findClaimState(subject: Subject, read: ReadBackups | undefined): ClaimState {
   const { claim, choice, reason } = subject;
-  const named = all.filter((copy) => copy.claim === claim || copy.covers?.includes(claim));
-  // In a shared location, the newest copy may be another cluster's.
-  const own = named.filter(
-    ({ origin }) => origin === undefined || isSameOrigin(backups?.[0]?.origin, origin),
+  const chosen = read && chooseCopy(read.copies, read.reader, { claim });
+  const lineage = chosen?.current.origin?.lineage;
+  const copies = (chosen?.history ?? []).filter(
+    (one) => !one.isMissing && (one.origin?.lineage ?? lineage) === lineage,
   );
-  const listed = own.length > 0 ? own : named;
-  const copies = listed.filter(({ isMissing }) => isMissing !== true);
   const [newest] = copies;
   const current = copies.filter((copy) => !isOfEarlierClaim(copy, subject));
-  const proved = backups?.find(({ name, proof }) => proof && current.some(({ backup }) => backup === name));
+  const proved = read?.backups.find(
+    ({ name, proof }) => proof && current.some(({ backup }) => backup === name),
+  );
   const found = {
     claim,
     backup: newest && { name: newest.backup, taken: newest.taken },
@@ -44,13 +37,12 @@ export function findClaimState(
   // An earlier copy does not protect it: it is never renewed.
   if (choice === "unprotected")
     return { ...found, protection: choice, reason: reason ?? "backup.volumes does not select it" };
-  if (backups === undefined)
-    return { ...found, protection: "unknown", reason: "the backups cannot be listed" };
+  if (read === undefined) return { ...found, protection: "unknown", reason: "the backups cannot be listed" };
   const state = { ...found, ...judgeCurrent(current) };
-  const problem = judgeCopies(all, listed, newest);
+  const problem = chosen && judgeCopies(chosen);
   if (problem !== undefined) return { ...state, ...problem };
   if (newest !== undefined && current.length === 0) return { ...state, ...judgeRecreated(subject, newest) };
-  return { ...state, ...judgeNewest(claim, backups, newest) };
+  return { ...state, ...judgeNewest(claim, read, newest) };
 }
 
 /** @param current the copies of the claim as it exists now, newest first */
@@ -65,20 +57,23 @@ function judgeCurrent([copy]: readonly StoredCopy[]) {
   } as const;
 }
 
-/** @param listed the claim's copies, of which `newest` is the first that exists */
-function judgeCopies(
-  all: readonly StoredCopy[],
-  [first]: readonly StoredCopy[],
-  newest: StoredCopy | undefined,
-) {
-  const loss = newest && findLoss(all, newest);
+function judgeCopies(chosen: ChosenCopy<StoredCopy>) {
+  const { current, skipped = current } = chosen;
+  const loss = toLossFinding(chosen);
   if (loss !== undefined)
     return {
       reason: "most of its data was gone at its last backup",
       finding: { message: loss.message, hint: loss.hint },
     };
-  if (first?.isMissing !== true) return undefined;
-  const message = `The snapshot of ${first.claim} in ${first.backup} is missing from the repository`;
+  if (current.hasFailed === true) {
+    const message = `${current.claim} has failed the verification of ${current.backup}`;
+    return {
+      reason: "its backup has failed its verification",
+      finding: { message, hint: "castle backup verify --new" },
+    };
+  }
+  if (skipped.isMissing !== true || skipped.origin?.lineage !== current.origin?.lineage) return undefined;
+  const message = `The snapshot of ${skipped.claim} in ${skipped.backup} is missing from the repository`;
   const hint = "put back the folder NAME.volumes if it was moved; otherwise run castle backup";
   return { reason: "its newest snapshot is missing", finding: { message, hint } };
 }
@@ -99,20 +94,14 @@ function judgeRecreated({ claim, request }: Subject, copy: StoredCopy) {
   return { reason, finding: { message, hint } };
 }
 
-function judgeNewest(claim: string, backups: readonly StoredBackup[], copy: StoredCopy | undefined) {
+function judgeNewest(claim: string, { backups, reader }: ReadBackups, copy: StoredCopy | undefined) {
   // A save has not tried to read the claims that it lacks.
   const { volumes, origin } = backups.find((one) => !one.origin?.save || one.name === copy?.backup) ?? {};
   if (copy === undefined && origin?.hasVolumes === true && volumes === undefined)
     return { protection: "unknown", reason: "the newest backup's list of volumes cannot be read" } as const;
   const hasFailed = volumes?.missing.some((gap) => gap.claim === claim) === true;
-  const source = copy?.origin;
-  const isOther = backups.some(
-    (one) => one.isFromOtherHosts && one.origin?.hypervisor === source?.hypervisor,
-  );
-  const reasons = [
-    source && isOther && `that backup is from another origin, ${describeOrigin(source)}`,
-    hasFailed && NOT_READ,
-  ];
+  const foreign = reader.lineage && describeForeign(copy?.origin, reader);
+  const reasons = [foreign && `that backup is from another origin, ${foreign}`, hasFailed && NOT_READ];
   return { reason: reasons.filter(Boolean).join("; ") || undefined };
 }
 

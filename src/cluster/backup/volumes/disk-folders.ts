@@ -2,6 +2,7 @@ import { formatClaim, type VolumeLocation, volumePath } from "../../../manifests
 import { type Inventory, readInventory, type VolumeFolder } from "../../volumes/inventory.ts";
 import { runInMover } from "../../volumes/mover.ts";
 import { listPersistentVolumes } from "../../volumes/persistent-volumes.ts";
+import type { HeldVolume } from "../../../formats/backup/contents.ts";
 import { HOST } from "./claims/temporary-pods.ts";
 import type { LiveVolume } from "./point-in-time/live-volume.ts";
 import { type SnapshotRun, type Snapshots, takeSnapshot } from "./take-snapshot.ts";
@@ -22,16 +23,20 @@ export async function findDiskFolders(run: SnapshotRun): Promise<DiskFolders> {
     unreachable,
   );
   return {
-    volumes: disks.flatMap(({ node, disk }) =>
+    volumes: disks.flatMap(({ node, disk, filled }) =>
       sources
         .filter((folder) => folder.node === node && !run.skips(formatClaim(folder.claim)))
-        .map((folder) => openFolder(run, folder, disk)),
+        .map((folder) => openFolder(run, folder, { disk, filledAt: filled.get(formatClaim(folder.claim)) })),
     ),
     missing: missing.filter(({ claim }) => claim === undefined || !run.skips(claim)),
   };
 }
 
-function openFolder(run: SnapshotRun, folder: VolumeFolder, disk: string): LiveVolume {
+function openFolder(
+  run: SnapshotRun,
+  folder: VolumeFolder,
+  about: Pick<HeldVolume, "disk" | "filledAt">,
+): LiveVolume {
   const { claim, node, bytes } = folder;
   const path = volumePath(claim);
   return {
@@ -40,7 +45,7 @@ function openFolder(run: SnapshotRun, folder: VolumeFolder, disk: string): LiveV
     binds: [{ source: HOST + path, target: path }],
     excluded: [],
     isShare: false,
-    read: async () => ({ ...(await takeSnapshot(run, folder, [path])), disk, diskBytes: bytes }),
+    read: async () => ({ ...(await takeSnapshot(run, folder, [path])), ...about, diskBytes: bytes }),
     run: (script, args) => runInMover(run.api, { node, script, args, signal: run.signal }),
     whileResponding: (work) => work(),
   };

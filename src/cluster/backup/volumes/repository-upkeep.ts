@@ -2,7 +2,6 @@ import pMap from "p-map";
 import { z } from "zod";
 import { parseBackupName } from "../../../formats/backup/file-name.ts";
 import { listNeededSnapshots } from "../files/needed-snapshots.ts";
-import { isSameOrigin } from "../files/origin.ts";
 import { readBackups } from "../files/stored-backups.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
@@ -122,13 +121,14 @@ export async function findUnusedSnapshots(search: SnapshotSearch): Promise<reado
   const unlisted = new Set(ids.filter((id) => !needed.has(id)));
   if (unlisted.size === 0) return [];
   const backups = await readBackups(repository.storage, repository.castle, 0);
-  const isShared = isOtherRunning || backups.some(({ origin }) => !isSameOrigin(origin, writer));
+  const isShared = isOtherRunning || backups.some(({ origin }) => origin?.lineage !== writer);
+  const [names, dropped] = [new Set(backups.map(({ name }) => name)), new Set(expired)];
   const isGone = (id: string, tag: string) => {
     const { backup: file = "", isFormer = false } = parseBackupTag(tag) ?? {};
     const { castle, taken = now } = parseBackupName(file) ?? {};
     // The tag counts too, because the list next to a backup may be missing.
-    if (castle !== repository.castle || backups.some(({ name }) => name === file)) return false;
-    if (expired.includes(id) || now.getTime() - taken.getTime() >= LONGEST_BACKUP_MS) return true;
+    if (castle !== repository.castle || names.has(file)) return false;
+    if (dropped.has(id) || now.getTime() - taken.getTime() >= LONGEST_BACKUP_MS) return true;
     const isOwnOver = backups.some((one) => one.taken > taken) || (!isRunning && !isFormer);
     return !isShared && (holdsBackupLock || isOwnOver);
   };

@@ -1,7 +1,5 @@
-import type { Origin } from "../../../formats/backup/origin.ts";
 import type { BackupPlace } from "../files/rotated-secrets.ts";
 import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
-import { sha256 } from "../../../support/sha256.ts";
 import { repositoryFolder } from "../../../formats/backup/repository.ts";
 import { listIds } from "./repository.ts";
 
@@ -13,7 +11,8 @@ import { listIds } from "./repository.ts";
 
 export interface Writer {
   readonly repository: BackupPlace;
-  readonly writer: Origin;
+  /** The cluster's lineage. */
+  readonly writer: string;
 }
 
 const RUNNING = "running";
@@ -22,10 +21,8 @@ const EXPIRY_MINUTES = 30;
 /** Another cluster takes its snapshots before it writes the file of their backup. */
 export const LONGEST_BACKUP_MS = 7 * 24 * 60 * 60 * 1000;
 
-const nameWriter = ({ cluster, hypervisor }: Origin) => sha256(`${cluster} ${hypervisor}`).slice(0, 16);
 const folder = ({ castle }: BackupPlace) => `${repositoryFolder(castle)}/writers`;
-const nameFile = ({ repository, writer }: Writer, host: string) =>
-  `${folder(repository)}/${nameWriter(writer)}.${host}`;
+const nameFile = ({ repository, writer }: Writer, host: string) => `${folder(repository)}/${writer}.${host}`;
 
 /** Call this before restic takes a lock on that host. */
 export function recordHost(session: Writer, host: string): Promise<void> {
@@ -43,7 +40,7 @@ export async function readWriters({ repository, writer }: Writer): Promise<Write
   const [own, others] = [new Set<string>(), new Set<string>()];
   for (const { name, modified = Date.now() } of await repository.storage.list(folder(repository))) {
     const [id, host = ""] = name.split(".");
-    if (id === nameWriter(writer)) own.add(host);
+    if (id === writer) own.add(host);
     // A cluster whose host has died never takes a next backup.
     else if (host !== RUNNING || Date.now() - modified < LONGEST_BACKUP_MS) others.add(host);
   }

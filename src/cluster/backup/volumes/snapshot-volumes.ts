@@ -8,7 +8,7 @@ import { describeInconsistentDatabase } from "../files/consistency.ts";
 import type { HeldVolume } from "../../../formats/backup/contents.ts";
 import { groupClaims } from "./claim-groups.ts";
 import { takeBaseBackup } from "./claims/base-backup.ts";
-import { findRestoredSnapshot } from "./claims/checked-mark.ts";
+import { describeClaim } from "./claims/checked-mark.ts";
 import { isDeleted } from "./claims/mounts.ts";
 import {
   type ClaimPlan,
@@ -136,10 +136,7 @@ async function runTask(
   for (const volume of held) {
     const request = find(volume.claim)?.request;
     if (request === undefined) result.folders.held.push(volume);
-    else {
-      const restoredFrom = findRestoredSnapshot(request, volume.disk);
-      result.claims.held.push({ ...volume, claimUid: request.metadata.uid || undefined, restoredFrom });
-    }
+    else result.claims.held.push({ ...volume, ...describeClaim(request, volume.disk) });
   }
   for (const [claim, reason] of failures) {
     const folder = run.folders.get(claim);

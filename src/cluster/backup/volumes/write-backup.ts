@@ -1,20 +1,11 @@
-import {
-  applyRetention,
-  readRetentionPlan,
-  type RetentionRun,
-  warnOfKept,
-} from "../files/apply-retention.ts";
-import { type BackupDraft, sealBackup } from "../files/archive.ts";
-import { awaitFormerCopies } from "../files/awaited-copies.ts";
+import type { BackupDraft } from "../files/archive.ts";
 import type { BackupVolumes } from "../../../formats/backup/contents.ts";
-import { type DataLoss, listCopies, listLosses } from "../files/copies.ts";
 import { backupFileName } from "../../../formats/backup/file-name.ts";
-import type { Origin } from "../../../formats/backup/origin.ts";
+import type { InspectRepository } from "../files/apply-retention.ts";
 import { keepsAll } from "../files/retention.ts";
-import { formatSidecars } from "../../../formats/backup/sidecars.ts";
-import { readBackups, readFileless, storeVerified } from "../files/stored-backups.ts";
+import { type StoreRun, storeBackup, type WrittenBackup } from "../files/store-backup.ts";
 import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
-import { type Report, runStep } from "../../../support/journal/step.ts";
+import { runStep } from "../../../support/journal/step.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { Namespaces } from "../../../clients/kubernetes/model/core.ts";
 import { find } from "../../../clients/kubernetes/model/read.ts";
@@ -47,15 +38,9 @@ import { snapshotVolumes } from "./snapshot-volumes.ts";
 import type { SnapshotRun } from "./take-snapshot.ts";
 import { NAMESPACE_OBJECT } from "../../volumes/storage-class.ts";
 
-export interface BackupTarget extends Omit<RetentionRun, "castle" | "writer"> {
-  /** The age recipients that the file is encrypted for, separated by spaces. */
-  readonly recipient: string;
+export interface BackupTarget extends StoreRun {
   /** Opens backups that were renamed. */
   readonly identity?: Secret | undefined;
-  /** As in `Origin`. */
-  readonly hypervisor: string;
-  /** From `dateBackup`. */
-  readonly correctDates?: (report: Report) => Promise<string | undefined>;
   readonly cluster?: Cluster | undefined;
   readonly save?: SaveRequest | undefined;
   readonly signal: AbortSignal;
@@ -72,23 +57,8 @@ interface Cluster {
   readonly rereads?: boolean;
 }
 
-export interface WrittenBackup {
-  readonly name: string;
-  /** As in `BackupLocation`. */
-  readonly fileKey: Secret | undefined;
-  readonly bytes: number;
-  readonly volumes: BackupVolumes | undefined;
-  /** Names of the older backups that were deleted by the retention rules. */
-  readonly removed: readonly string[];
-  /** The IDs of their snapshots that are not kept. */
-  readonly expired: readonly string[];
-  /** The claims that have lost most of their data. Each was reported as a warning. */
-  readonly losses: readonly DataLoss[];
-}
-
 /**
- * Backs up the volumes, then writes the backup's file: only with that does the backup exist. Then the retention rules
- * delete older backups. The caller reports `volumes.missing`.
+ * Backs up the volumes, and then stores the backup. The caller reports `volumes.missing`.
  * @throws CastleError backup/…
  */
 export async function writeBackup(target: BackupTarget, draft: BackupDraft): Promise<WrittenBackup> {
@@ -102,12 +72,12 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
   if (cluster === undefined || (cluster.nodes.length === 0 && !usesPods)) {
     const volumes = { held: [], missing: plan.missing, disks: [], ...surveyed };
     const isListed = survey?.isUnknown === true || foreign.length + plan.missing.length > 0;
-    return commit(target, described, name, isListed ? volumes : undefined);
+    return storeBackup(target, { name, draft: described, volumes: isListed ? volumes : undefined });
   }
   const { api, nodes, selection } = cluster;
   const repository = await cluster.openRepository();
   const locked = await lockDisks(api, nodes, signal);
-  const writer = { cluster: draft.manifest.cluster, hypervisor: target.hypervisor };
+  const writer = target.lineage.id;
   const pods = new TemporaryPods({ api, signal }, "backup");
   const write = () => whileWriting({ repository, writer }, writeAll);
   const writeAll = async () => {
@@ -133,8 +103,11 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
       throw error;
     });
     await releaseHolds(api, leftovers, signal);
-    const written = await commit(target, described, name, { ...volumes, ...surveyed });
-    if (node === undefined) return written;
+    const backup = { name, draft: described, volumes: { ...volumes, ...surveyed } };
+    if (node === undefined) return storeBackup(target, backup);
+    const inspect: InspectRepository = (args) =>
+      runRestic(api, { repository, node, via, args, discardsOutput: true, signal });
+    const written = await storeBackup(target, { ...backup, inspect });
     await pruneRepository(target, session, node, written.expired);
     if (cluster.rereads === true) await rereadData(session, node, target);
     return written;
@@ -219,64 +192,6 @@ export function describeIncomplete(name: string, { missing }: Pick<BackupVolumes
   const names = missing.map(({ claim, node }) => claim ?? `the volumes on ${node}`);
   const details = missing.map(describeMissing).join("; ");
   return `${name} lacks ${missing.length > 1 ? `${names.join(", ")}. ` : ""}${details}`;
-}
-
-async function commit(
-  target: BackupTarget,
-  draft: BackupDraft,
-  name: string,
-  volumes: BackupVolumes | undefined,
-): Promise<WrittenBackup> {
-  const { storage, report, recipient, hypervisor } = target;
-  const origin = { cluster: draft.manifest.cluster, hypervisor };
-  const isPinned = volumes?.save?.isReplaced === true && volumes.held.length > 0;
-  const { castle, taken } = draft.manifest;
-  const lastUnchecked = await target.correctDates?.(report);
-  if (volumes !== undefined)
-    await awaitFormerCopies({ storage, castle }, { name, taken: new Date(taken), origin, volumes });
-  let fileKey: Secret | undefined;
-  const { bytes } = await runStep(
-    report,
-    { id: "keep", title: `Backup stored in ${storage.description}` },
-    async () => {
-      const sealed = await sealBackup(
-        { ...draft, manifest: { ...draft.manifest, volumes } },
-        recipient,
-        (key) => (fileKey = key),
-      );
-      for (const [file, content] of formatSidecars(name, { ...origin, lastUnchecked, isPinned }, volumes))
-        await storeVerified(storage, file, content);
-      await storeVerified(storage, name, sealed);
-      return { bytes: sealed.byteLength, detail: name };
-    },
-  );
-  return {
-    name,
-    fileKey,
-    bytes,
-    volumes,
-    ...(await expireBackups(target, castle, origin, name)),
-  };
-}
-
-/** @param written stays, even if another clock has dated a backup later */
-async function expireBackups(target: BackupTarget, castle: string, writer: Origin, written: string) {
-  const { report, storage } = target;
-  const run = { ...target, castle, writer };
-  const backups = await readBackups(storage, castle);
-  const losses = listLosses(await listCopies(storage, castle, backups), written);
-  for (const { message, hint } of losses) report({ type: "warning", message, hint });
-  const planned = await readRetentionPlan(run, backups);
-  const plan = { ...planned, removed: planned.removed.filter((name) => name !== written) };
-  const { removed, expired } = plan;
-  warnOfKept(run, plan, await readFileless(storage, castle));
-  if (removed.length === 0) await applyRetention(run, plan);
-  else
-    await runStep(report, { id: "retention", title: "Older backups deleted" }, async () => {
-      await applyRetention(run, plan);
-      return { detail: `${removed.length}` };
-    });
-  return { removed, expired, losses };
 }
 
 /** The backup exists by now, so a failure is only a warning. */

@@ -1,4 +1,4 @@
-import { isFromFuture } from "../../backup/files/order.ts";
+import { isFromFuture } from "../../backup/files/clock.ts";
 import type { Drill } from "../../../formats/backup/sidecars.ts";
 import { describeDrill } from "../../backup/files/stored-backups.ts";
 import type { Examination } from "../examination.ts";
@@ -37,7 +37,7 @@ export const backupAge: Rule = {
   diagnose: onCluster(({ castle, at, backups }) => {
     if (backups === undefined) return { unknown: "the backups were not checked" };
     if ("unreachable" in backups) return { unknown: backups.unreachable };
-    const { place, newest, lacks = [], proved, drill } = backups;
+    const { place, newest, lacks = [], proved, failed, drill } = backups;
     const { maxAgeHours } = castle.backup;
     const advice = suggest("castle backup verify --new");
     if (newest === undefined) return [critical(place, "has no backup of this cluster", advice)];
@@ -47,6 +47,7 @@ export const backupAge: Rule = {
       return [warning(place, message, advice)];
     }
     if (lacks.length > 0) return [warning(place, `the newest backup lacks ${lacks.join(", ")}`, advice)];
+    if (failed !== undefined) return [warning(failed, "it failed its verification", advice)];
     if (drill?.passed === false)
       return [warning(drill.backup, "it failed a drill", suggest(`${VERIFY} --apps`))];
     const clockFix = `check this machine's clock; ${advice.fix}`;

@@ -1,3 +1,5 @@
+import type { Lineage } from "../../../formats/backup/lineage.ts";
+import { readClusterLineage } from "../../backup/lineage/cluster-record.ts";
 import { findPatchedDomain } from "../../../spec/patch-facts.ts";
 import { X509Certificate } from "node:crypto";
 import { readScheduleStatus } from "../../backup/schedule/status.ts";
@@ -105,6 +107,7 @@ export type FoundClaims =
       readonly claims: readonly SurveyedClaim[];
       readonly holds: readonly Hold[];
       readonly hostFolders: readonly HostFolder[];
+      readonly lineage?: Lineage | undefined;
     }
   | { readonly unreachable: string };
 
@@ -116,12 +119,13 @@ export async function examineClaims(
   if (kubeconfig === undefined) return NO_KUBECONFIG;
   return withApi(kubeconfig, (api) =>
     answerInTime(probes, async (until) => {
-      const [claims, holds, hostFolders] = await Promise.all([
+      const [claims, holds, hostFolders, lineage] = await Promise.all([
         surveyClaims(api, castle.backup.volumes, until),
         listHolds(api, until),
         listHostFolders(api, castle.backup.volumes, until),
+        readClusterLineage(api, until),
       ]);
-      return { claims, holds, hostFolders };
+      return { claims, holds, hostFolders, lineage };
     }),
   );
 }

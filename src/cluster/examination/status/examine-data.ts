@@ -18,7 +18,8 @@ const DETAILED_BACKUPS = 3;
 
 /** Compares the cluster's claims with its backups. */
 export async function examineData(context: CastleContext, probes: ClaimProbes): Promise<ExaminedData> {
-  const [listing, found] = await Promise.all([listBackups(context), examineClaims(probes)]);
+  const examining = examineClaims(probes);
+  const [listing, found] = await Promise.all([listBackups(context, examining), examining]);
   return compare(context, found, listing);
 }
 
@@ -27,18 +28,22 @@ export async function examineClaimedData(context: CastleContext, probes: ClaimPr
   const found = await examineClaims(probes);
   if ("unreachable" in found) return { volumes: found };
   if (found.claims.length === 0) return { volumes: { ...found, claims: [] } };
-  return compare(context, found, await listBackups(context));
+  return compare(context, found, await listBackups(context, Promise.resolve(found)));
 }
 
-function listBackups(context: CastleContext): Promise<BackupListing> {
-  return listWithinTimeout(context, DETAILED_BACKUPS, { forClaims: true });
+function listBackups(context: CastleContext, examining: Promise<FoundClaims>): Promise<BackupListing> {
+  const lineage = examining.then(
+    (found) => ("unreachable" in found ? undefined : found.lineage),
+    () => undefined,
+  );
+  return listWithinTimeout(context, DETAILED_BACKUPS, { forClaims: true, lineage });
 }
 
 function compare({ castle, now }: CastleContext, found: FoundClaims, listing: BackupListing): ExaminedData {
   if ("unreachable" in found) return { backups: summarizeBackups(listing, []), volumes: found };
   const claims = found.claims.map((claim) => {
     if ("unreachable" in listing) return findClaimState(claim, undefined);
-    const state = findClaimState(claim, listing.backups, listing.copies);
+    const state = findClaimState(claim, listing);
     const overdue = isOverdue(castle, { claim, state }, now()) ? { overdue: true as const } : {};
     // Also a new claim may be in an older backup, if it was deleted and created again.
     if (state.protection !== "selected" || state.backup !== undefined || listing.unreadBefore === undefined)

@@ -20,7 +20,8 @@ import { SETTINGS_FOLDER, TEST_PING, TEST_RECEIVERS } from "../../../cluster/bac
 import { notify } from "../../../cluster/backup/schedule/notification.ts";
 import { Notifier } from "../../../cluster/backup/schedule/notifier.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
-import { describeIncomplete, type WrittenBackup } from "../../../cluster/backup/volumes/write-backup.ts";
+import type { WrittenBackup } from "../../../cluster/backup/files/store-backup.ts";
+import { describeIncomplete } from "../../../cluster/backup/volumes/write-backup.ts";
 import { openClusterApi } from "./cluster-api.ts";
 
 const TERMINATION_LOG = "/dev/termination-log";

@@ -1,11 +1,8 @@
 import { resolve } from "node:path";
-import {
-  describeSize,
-  findFullerCopy,
-  listCopies,
-  mergeCopies,
-} from "../../../cluster/backup/files/copies.ts";
-import { isSelectable, sortByOrigin } from "../../../cluster/backup/files/origin.ts";
+import { chooseCopy, describeLoss, listUpTo } from "../../../cluster/backup/files/choose-copy.ts";
+import { authenticate, listCopies } from "../../../cluster/backup/files/copies.ts";
+import { isSelectable, readAs } from "../../../cluster/backup/files/origin.ts";
+import { known } from "../../../spec/known.ts";
 import { readOrigin } from "../../../formats/backup/origin.ts";
 import { readBackups } from "../../../cluster/backup/files/stored-backups.ts";
 import { openRestoreSource } from "../../../cluster/backup/restore/open-repository.ts";
@@ -18,7 +15,7 @@ import { readBareSpec } from "../../../cluster/config/spec-file.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { exists } from "../../../support/exists.ts";
 import { listCandidates } from "./list-candidates.ts";
-import { selectHeld } from "../../../cluster/backup/restore/find-claim-backup.ts";
+import { resolveHeld } from "../../../cluster/backup/restore/find-claim-backup.ts";
 import { openListing } from "../list-backups.ts";
 import type { VolumeRepository } from "../../../cluster/backup/volumes/repository.ts";
 import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
@@ -45,28 +42,33 @@ export async function openClaim(
   const location = (await findBackupFile(context, backup)) ?? (await findStored(context, backup, options));
   const { storage, name } = location;
   const contents = await decryptBackup(context, location);
-  const { castle, volumes, taken } = contents.manifest;
-  const stored = await readBackups(storage, castle);
+  const stored = await readBackups(storage, contents.manifest.castle);
   const origin = stored.find((one) => one.name === name)?.origin ?? readOrigin(contents);
-  const listed = (await listCopies(storage, castle, stored)).filter((one) => one.taken < taken);
-  // After a move, only a backup from the former hosts may have a claim's data.
-  const older = listed.filter((one) => isSelectable(one.origin, origin));
-  // Unlike the list next to it, the backup's own is authenticated.
-  const own = mergeCopies([{ name, taken: new Date(taken), volumes }]);
-  const named = backup.endsWith(name) ? own : listed.filter((one) => one.backup === backup);
-  if (backup !== "newest" && !backup.endsWith(name) && named.length === 0)
+  const all = authenticate(
+    await listCopies(storage, contents.manifest.castle, stored),
+    { name, origin },
+    contents,
+  );
+  const wanted = backup.endsWith(name) ? name : backup;
+  const named = all.filter((one) => one.backup === wanted);
+  if (backup !== "newest" && wanted !== name && named.length === 0)
     throw new CastleError("backup/not-found", {
       message: `There is no ${backup} in ${storage.description}`,
       hint: "castle backup list shows the existing ones",
     });
-  const [copies, place] =
-    backup === "newest" ? [[...own, ...sortByOrigin(older, origin)], storage.description] : [named, backup];
+  const reader = readAs(named[0]?.origin ?? origin);
+  const usable = all.filter((one) => isSelectable(one.origin, reader));
+  const [held, place] = backup === "newest" ? [usable, storage.description] : [named, backup];
   const hint = "castle volumes shows which claims are backed up, and castle backup list the backups";
-  const copy = selectHeld(copies, claim, [], { place, hint });
-  const fuller = findFullerCopy(older, copy)?.copy;
-  if (fuller !== undefined) {
-    const message = `${copy.claim} has ${describeSize(copy)}, but ${describeSize(fuller)} in an earlier backup`;
-    context.report({ type: "warning", message, hint: `to use that one, add --backup ${fuller.backup}` });
+  const fullName = resolveHeld(held, claim, [], { place, hint });
+  const copies = named[0] === undefined ? usable : listUpTo(usable, { ...named[0], name: wanted });
+  const chosen = known(chooseCopy(copies, reader, { claim: fullName }));
+  const copy = chosen.history.find((one) => one.backup === wanted) ?? chosen.copy;
+  const loss = describeLoss(chosen);
+  if (loss !== undefined) {
+    const other = copy === chosen.lost ? chosen.current : chosen.lost;
+    const message = `${loss.message}. That of ${copy.taken} is used`;
+    context.report({ type: "warning", message, hint: `to use the other one, add --backup ${other?.backup}` });
   }
   const repository = await openRestoreSource(storage, contents, [copy]);
   return { ...context, copy, repository, restic: await findRestic(context) };
@@ -77,7 +79,7 @@ async function findStored(context: HostContext, backup: string, { file, from }: 
   if (from !== undefined && !(await exists(resolve(context.cwd, file)))) {
     const { storage, castle } = await openListing(context, file, from);
     const all = await readBackups(storage, castle, 0);
-    const [newest] = listCandidates(all, context.now());
+    const [newest] = listCandidates(all);
     return { storage, name: all.some(({ name }) => name === backup) ? backup : (newest?.name ?? backup) };
   }
   const hint = "without a castle.yaml, add --from PLACE, or --backup FILE";

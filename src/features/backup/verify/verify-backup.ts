@@ -7,9 +7,10 @@ import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import {
   findLastDrill,
   readBackups,
-  removeProof,
+  writeFailure,
   writeProof,
 } from "../../../cluster/backup/files/stored-backups.ts";
+import { proofFileName } from "../../../formats/backup/file-name.ts";
 import type { Drill } from "../../../formats/backup/sidecars.ts";
 import { type BackupLocation, readBackup } from "../../../cluster/backup/find-backups.ts";
 import type { CastleContext, HostContext } from "../../../cluster/context/context.ts";
@@ -88,7 +89,7 @@ export function isVerified(verification: Verification): boolean {
 
 /**
  * Reads all of a backup's data, restores it into a temporary cluster if this machine can run a lab, and records the
- * result. A backup that turns out to be damaged loses its earlier record.
+ * result. A failure replaces an earlier proof.
  */
 export async function verifyBackup(
   context: CastleContext,
@@ -98,7 +99,11 @@ export async function verifyBackup(
   const { storage, name } = location;
   const encrypted = await readBackup(location);
   // A read-only location must not hide the damage behind another error.
-  const forget = () => removeProof(storage, name).catch(ignoreFailure);
+  const fail = (claims: string[]) =>
+    writeFailure(storage, name, { failedAt: context.now().toISOString(), claims }).catch(() =>
+      // A full location has no room for the record.
+      storage.remove(proofFileName(name)).catch(ignoreFailure),
+    );
   try {
     const backup = await openStoredBackup(location, encrypted, await loadUserIdentity(context, name));
     const reason = options.withoutLab ?? (await explainNoLab(context, backup.manifest));
@@ -108,8 +113,10 @@ export async function verifyBackup(
     }
     const startApplications = await options.planDrill?.(context, { backup, storage }, options);
     const verification = await verifyContents(context, { ...options, withoutLab: reason }, location, backup);
-    if ((verification.volumes?.failed ?? []).length > 0) await forget();
-    if (!isVerified(verification)) return verification;
+    if (!isVerified(verification)) {
+      await fail(verification.volumes?.failed.map(({ claim }) => claim) ?? []);
+      return verification;
+    }
     const { level, objects } = verification;
     const proof = { sha256: sha256(encrypted), at: context.now().toISOString(), level, objects };
     const stored = await readBackups(storage, backup.manifest.castle, 0);
@@ -121,7 +128,7 @@ export async function verifyBackup(
     await writeProof(storage, name, { ...proof, drill: result });
     return { ...verification, applications };
   } catch (error) {
-    if (isFailure(error) && error.code === "backup/damaged") await forget();
+    if (isFailure(error) && error.code === "backup/damaged") await fail([]);
     throw error;
   }
 }

@@ -51,6 +51,7 @@ export const platformErrors = {
   "backup/key": 1,
   "backup/foreign": 1,
   "backup/old": 1,
+  "backup/stale-location": 1,
   "backup/version": 1,
   "backup/etcd-data": 1,
   "backup/data-loss": 1,

@@ -1,5 +1,5 @@
 import { Nodes } from "../../../../clients/kubernetes/model/core.ts";
-import { type Api, get } from "../../../../clients/kubernetes/model/read.ts";
+import { type Api, find, get } from "../../../../clients/kubernetes/model/read.ts";
 import {
   type PersistentVolumeClaim,
   PersistentVolumeClaims,
@@ -7,11 +7,15 @@ import {
 import { patchObject } from "../../../../clients/kubernetes/model/write.ts";
 import { sha256 } from "../../../../support/sha256.ts";
 import { formatCheckedMark, parseCheckedMark } from "../../../../formats/cluster/checked-mark.ts";
-import type { Mounted } from "./mounts.ts";
+import type { KubernetesApi } from "../../../../clients/kubernetes/api.ts";
+import type { HeldVolume } from "../../../../formats/backup/contents.ts";
+import { STORAGE_CLASS } from "../../../../manifests/platform/storage/layout.ts";
+import { markFilled } from "../backup-lock.ts";
+import { type Mounted, runOnVolume } from "./mounts.ts";
 
 /**
- * Returns an ID of the storage behind a volume. It changes if the claim may have started empty, as on a replaced node,
- * so that retention keeps the last snapshot from before.
+ * Returns an ID of the storage behind a volume. It changes if the claim may have started empty, as on a replaced node.
+ * It identifies a volume whose file system does not say when its files were created.
  */
 export async function identifyData(
   api: Api,
@@ -26,15 +30,28 @@ export async function identifyData(
   );
 }
 
-/** @param snapshot the one that was restored to the volume, if any */
+/**
+ * Notes that castle has found the claim with data, or is about to put this snapshot in place. The next backup then does not
+ * report the new files as a loss.
+ */
 export async function markChecked(
-  api: Api,
+  api: KubernetesApi,
   mounted: Mounted,
   snapshot: string | undefined,
   signal: AbortSignal,
 ): Promise<void> {
-  const annotations = formatCheckedMark(await identifyData(api, mounted, signal), snapshot);
-  await patchObject(api, PersistentVolumeClaims, { ...mounted.claim, signal }, { metadata: { annotations } });
+  const [disk, key] = [await identifyData(api, mounted, signal), { ...mounted.claim, signal }];
+  const earlier = parseCheckedMark(
+    (await find(api, PersistentVolumeClaims, key))?.metadata.annotations ?? {},
+  );
+  if (snapshot === undefined && earlier?.disk === disk) return;
+  // A backup reads such a claim as a folder of its disk.
+  if (snapshot !== undefined && mounted.volume.spec.storageClassName === STORAGE_CLASS)
+    await markFilled(api, mounted, signal);
+  const filledAt =
+    snapshot === undefined ? undefined : Number(await runOnVolume({ api, signal }, mounted, "date +%s"));
+  const annotations = formatCheckedMark({ disk, snapshot, filledAt });
+  await patchObject(api, PersistentVolumeClaims, key, { metadata: { annotations } });
 }
 
 export function isChecked({ metadata: { annotations } }: PersistentVolumeClaim): boolean {
@@ -46,8 +63,12 @@ export function wasRestoredFrom(claim: PersistentVolumeClaim, snapshot: string):
   return parseCheckedMark(claim.metadata.annotations)?.snapshot === snapshot;
 }
 
-/** The snapshot that castle has restored to the claim on this disk. */
-export function findRestoredSnapshot(claim: PersistentVolumeClaim, disk: string): string | undefined {
-  const mark = parseCheckedMark(claim.metadata.annotations);
-  return mark?.disk === disk ? mark.snapshot : undefined;
+/** What a backup records about the claim of a volume that it has read from this disk. */
+export function describeClaim(
+  { metadata }: PersistentVolumeClaim,
+  disk: string,
+): Pick<HeldVolume, "claimUid" | "restoredFrom" | "filledAt"> {
+  const mark = parseCheckedMark(metadata.annotations);
+  const { snapshot, filledAt } = mark?.disk === disk ? mark : {};
+  return { claimUid: metadata.uid || undefined, restoredFrom: snapshot, filledAt };
 }

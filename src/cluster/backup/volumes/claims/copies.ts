@@ -3,13 +3,15 @@ import { ignoreFailure, isFailure } from "../../../../support/errors/failure.ts"
 import type { Castle } from "../../../../spec/castle.ts";
 import { listStorageNodes } from "../../../../spec/workload-nodes.ts";
 import type { CastleRun } from "../../../infrastructure/castle-run.ts";
+import type { Reader } from "../../files/origin.ts";
 import { findDatabase, isExcluded } from "../selection.ts";
 import { nameSaved } from "./definitions.ts";
 import type { Copy } from "./volume-content.ts";
 
-/** The copies up to one backup with the preferred ones first, and the claims as that backup has saved them. */
+/** The copies up to one backup, newest first, and the claims as that backup has saved them. */
 export interface Copies {
   readonly copies: readonly Copy[];
+  readonly reader: Reader;
   readonly definitions: readonly SavedClaim[];
   /** The UID of the cluster that had the claims. */
   readonly cluster: string | undefined;

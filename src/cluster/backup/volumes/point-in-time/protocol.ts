@@ -3,6 +3,7 @@
  * link targets are bytes as Latin-1 text, because they need not be valid UTF-8.
  */
 import { z } from "zod";
+import { birthsShape } from "../../../../formats/backup/contents.ts";
 
 const entryShape = z.object({
   name: z.string(),
@@ -40,7 +41,7 @@ const verdictShape = z.object({ isSame: z.boolean() });
 /** The reply to each request, in the order of their use. */
 export const REPLY_SHAPES = {
   /** Lists the volume. Whatever is written afterward counts as a change. */
-  begin: z.object({ isSmb: z.boolean() }),
+  begin: z.object({ isSmb: z.boolean(), births: birthsShape.optional() }),
   /** Looks for changes in the whole volume. `settled` are the changed files that are no longer being written. */
   compare: z.object({ isSame: z.boolean(), walkMs: z.number(), settled: totalsShape }),
   /** Sets aside what has changed. If a file vanishes meanwhile, `confirm` notices that. */

@@ -35,10 +35,11 @@ export async function readMoment(
   const snapshots = new Map<WatchedClaim, HeldVolume>();
   const failures = new Map<string, string>();
   const read = async (claim: WatchedClaim) => {
-    if ((await claim.begin())?.isSmb === true) await requireNoWriter(run, claim);
+    const { isSmb, births } = (await claim.begin()) ?? {};
+    if (isSmb === true) await requireNoWriter(run, claim);
     const earlier = snapshots.get(claim);
     try {
-      snapshots.set(claim, await claim.volume.read());
+      snapshots.set(claim, { ...(await claim.volume.read()), births });
       if (earlier !== undefined) await discardSnapshots(run, [earlier.snapshot]);
     } catch (error) {
       if (earlier === undefined) failures.set(claim.name, explainMissing(error));

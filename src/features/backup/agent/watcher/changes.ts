@@ -89,14 +89,22 @@ function sign(stats: Stats): string {
   return [stats.isFile() ? stats.size : "", stats.ino, stats.mtimeMs, stats.ctimeMs].join();
 }
 
-/** Undefined if nothing is at the path. */
-export function listFiles(volume: Volume, path = volume.root): Listed | undefined {
+/** Undefined if nothing is at the path. @param onFile sees everything but folders */
+export function listFiles(
+  volume: Volume,
+  onFile?: (stats: Stats) => void,
+  path = volume.root,
+): Listed | undefined {
   // An outdated answer only makes a file count as changed.
   const stats = readStats(path, false);
-  if (stats?.isDirectory() !== true) return stats && sign(stats);
+  if (stats === undefined) return undefined;
+  if (!stats.isDirectory()) {
+    onFile?.(stats);
+    return sign(stats);
+  }
   const entries = new Map<string, Listed>();
   for (const name of readNames(volume, path)) {
-    const entry = listFiles(volume, `${path}/${name}`);
+    const entry = listFiles(volume, onFile, `${path}/${name}`);
     if (entry !== undefined) entries.set(name, entry);
   }
   return { signature: sign(stats), entries };

@@ -1,5 +1,6 @@
 import { execFileSync } from "node:child_process";
-import { lstatSync, readlinkSync, statfsSync } from "node:fs";
+import { lstatSync, readlinkSync, statfsSync, type Stats, statSync } from "node:fs";
+import type { Births } from "../../../../formats/backup/contents.ts";
 import { setTimeout as delay } from "node:timers/promises";
 import type {
   ChangedEntry,
@@ -52,10 +53,17 @@ export class WatchedVolume {
   async begin({ excluded = [], isShare = false }: RequestOptions): Promise<Reply<"begin">> {
     this.#volume = { ...this.#volume, excluded, isShare };
     this.#compared = undefined;
-    this.#listed = listFiles(this.#volume) ?? "";
+    const births: Births = { folder: Math.floor(statSync(this.#volume.root).birthtimeMs) };
+    const noteBirth = ({ birthtimeMs }: Stats) => {
+      births.oldest = Math.floor(Math.min(birthtimeMs, births.oldest ?? Infinity));
+      births.youngest = Math.floor(Math.max(birthtimeMs, births.youngest ?? 0));
+    };
+    this.#listed = listFiles(this.#volume, noteBirth) ?? "";
     await this.#waitForTick();
     execFileSync("sync", ["-f", this.#volume.root]);
-    return { isSmb: SMB_TYPES.has(statfsSync(this.#volume.root).type >>> 0) };
+    const isSmb = SMB_TYPES.has(statfsSync(this.#volume.root).type >>> 0);
+    // A file system without these times reports 0, and a file server may make them up.
+    return { isSmb, births: isShare || births.folder === 0 ? undefined : births };
   }
 
   compare(): Reply<"compare"> {
