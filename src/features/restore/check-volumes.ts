@@ -109,7 +109,13 @@ async function warnOfOtherCopies(
   const { taken, volumes } = contents.manifest;
   const backups = await readBackups(storage, context.castle.name);
   const origin = backups.find((one) => one.name === name)?.origin ?? readOrigin(contents);
-  const copies = listUpTo(await listCopies(storage, context.castle.name, backups), { name, origin, taken });
+  const all = await listCopies(storage, context.castle.name, backups);
+  for (const replaced of all.filter((one) => one.backup === name && one.decision === "replaced")) {
+    const { copy = replaced } = chooseCopy(all, readAs(origin), replaced) ?? {};
+    const hint = `to get that one again: castle volumes restore ${copy.claim} --from ${copy.backup}`;
+    warn(`You have replaced this backup's data of ${copy.claim} with that of ${copy.taken}`, hint);
+  }
+  const copies = listUpTo(all, { name, origin, taken });
   const choose = (claim: string) => chooseCopy(copies, readAs(origin), { claim });
   for (const { claim } of held.filter((one) => findEarlierCopy(contents, one.claim) === undefined)) {
     const chosen = choose(claim);
