@@ -7,13 +7,14 @@ import { abortAfter } from "../../support/abort-after.ts";
 import { CHUNK_BYTES, joinChunks } from "../../support/chunks.ts";
 import { interruptible } from "../../support/interruptible.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
-import { type BackupStorage, type ByteRange, lateError } from "./storage.ts";
-
-export const FREE_SPACE = "castle backup prune frees space there; --keep N keeps fewer backups";
-
-export function isFull({ message }: Error): boolean {
-  return /no space left on device|quota exceeded|EDQUOT/i.test(message);
-}
+import {
+  type BackupStorage,
+  type ByteRange,
+  FULL,
+  FULL_HINT,
+  lateError,
+  type StoredFile,
+} from "./storage.ts";
 
 const PARALLEL_STATS = 64;
 
@@ -32,7 +33,7 @@ export function createFolderStorage(folder: string, deadline?: number): BackupSt
   const toPlaceError = (work: string) => (cause: NodeJS.ErrnoException) => {
     throw new CastleError("backup/place", {
       message: `${folder} cannot be ${work}: ${cause.message}`,
-      hint: isFull(cause) ? FREE_SPACE : "choose another location: castle backup --to FOLDER",
+      hint: FULL.test(cause.message) ? FULL_HINT : "choose another location: castle backup --to FOLDER",
       cause,
     });
   };

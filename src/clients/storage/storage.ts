@@ -3,7 +3,14 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import type { S3Credentials } from "./s3/signature.ts";
 import type { SftpAddress } from "./sftp/address.ts";
 
-export const FULL_HINT = "If the location is full, castle backup prune frees space";
+export const MAKE_ROOM =
+  "raise its quota or cap, free space there outside the backups, or expire a bucket's old versions";
+/** Any command may show it, and a prune needs some room too. */
+export const FULL_HINT = `the location is full: ${MAKE_ROOM}; or keep fewer backups with castle backup prune --keep N`;
+
+/** S3 has no status for it, and restic prints only a server's message, or its code if there is none. */
+export const FULL =
+  /no space left on device|EDQUOT|quota ?(?:exceeded|is reached)|storage (?:cap|limit|quota)\b|minimum free d|insufficient ?storage/i;
 
 /** A folder or bucket that stores backups. Names are paths relative to it. */
 export interface BackupStorage {

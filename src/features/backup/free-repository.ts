@@ -1,6 +1,6 @@
 import { statfs } from "node:fs/promises";
 import { hostname } from "node:os";
-import { isFull } from "../../clients/storage/folder.ts";
+import { FULL, MAKE_ROOM } from "../../clients/storage/storage.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import { runStep } from "../../support/journal/step.ts";
@@ -39,8 +39,9 @@ export async function freeRepository(run: FreeRun, expired: readonly string[]): 
     if (!("s3" in storage.location)) {
       const { isRunning, isOtherRunning } = await readWriters(run);
       if (!isRunning && !isOtherRunning) await removeLeftovers(repository);
-      await pruneFolder(run, storage.description);
-    } else await prune(run, "--max-repack-size=0").then(() => prune(run));
+    }
+    await deleteUnusedPacks(run, storage.description);
+    await repack(run, storage.description);
     return { count: unused.length, detail: `${unused.length} snapshots` };
   });
   return result.count;
@@ -57,19 +58,21 @@ function retryPrune(run: FreeRun, args: readonly string[], onStdout?: (chunk: Bu
   return retryLocked(run, { hasEnded, unlock }, () => runLocalRestic(run, undefined, args, onStdout));
 }
 
-const lacksRoom = (error: unknown): error is CastleError => isFailure(error) && isFull(error);
+const lacksRoom = (error: unknown): error is CastleError => isFailure(error) && FULL.test(error.message);
+const NO_ROOM_HINT = `${MAKE_ROOM}, or keep fewer backups with --keep N; then run the command again`;
 
-async function pruneFolder(run: FreeRun, folder: string): Promise<void> {
+async function deleteUnusedPacks(run: FreeRun, place: string): Promise<void> {
   await prune(run, "--max-repack-size=0").catch((error: unknown) => {
     if (!lacksRoom(error)) throw error;
-    if (error.message.includes("<index/")) return replaceIndex(run, folder);
+    // A bucket may keep old versions, so deleting its index might free nothing.
+    if (error.message.includes("<index/") && !("s3" in run.repository.storage.location))
+      return replaceIndex(run, place);
     throw new CastleError("backup/place", {
-      message: `${folder} has too little room for restic to delete unused data`,
-      hint: "keep fewer backups with --keep N, or free a few MiB there outside the backups; then run castle backup prune again",
+      message: `${place} has too little room to delete unused data: ${error.message}`,
+      hint: NO_ROOM_HINT,
       cause: error,
     });
   });
-  await repack(run, folder);
 }
 
 /** castle cannot tell in advance whether deleting frees space. It does not if a NAS keeps snapshots of the folder. */
@@ -107,18 +110,19 @@ const FORECAST = /unused size after prune: (.+) \((?:([\d.]+)%)?/;
 
 /** The rest of a partly used pack is copied before the pack is deleted, so each pass makes room for a larger one. */
 async function repack(run: FreeRun, folder: string): Promise<void> {
-  const warn = (place: string, data: string, hint: string) =>
+  const warn = (place: string, data: string, hint = NO_ROOM_HINT) =>
     run.report({
       type: "warning",
       message: `${place} has too little room for restic to delete ${data} that is mixed with data in use`,
-      hint: `${hint}; then run castle backup prune again`,
+      hint,
     });
-  const makeRoom = "keep fewer backups with --keep N, or free some space there";
   const { location } = run.repository.storage;
   for (let before = Infinity; ; ) {
     const free = await ("sftp" in location
       ? location.sftp.measureFreeBytes()
-      : statfs(folder).then(({ bavail, bsize }) => bavail * bsize));
+      : "folder" in location
+        ? statfs(folder).then(({ bavail, bsize }) => bavail * bsize)
+        : undefined);
     const args = ["prune", ...(free === undefined ? [] : [`--max-repack-size=${Math.floor(free / 2)}`])];
     let output = "";
     try {
@@ -128,12 +132,16 @@ async function repack(run: FreeRun, folder: string): Promise<void> {
       // Deletes the packs that the failed pass has written.
       await prune(run, "--max-repack-size=0").catch(ignoreFailure);
       return error.code === "command/disk-full"
-        ? warn("The temporary folder", "unused data", "set TMPDIR to a folder with more space")
-        : warn(folder, "unused data", makeRoom);
+        ? warn(
+            "The temporary folder",
+            "unused data",
+            "set TMPDIR to a folder with more space, then run the command again",
+          )
+        : warn(folder, "unused data");
     }
     const [, size, percent = "0"] = FORECAST.exec(output) ?? [];
     if (Number(percent) <= MAX_UNUSED_PERCENT) return;
-    if (Number(percent) >= before) return warn(folder, `${size} of data`, makeRoom);
+    if (Number(percent) >= before) return warn(folder, `${size} of data`);
     before = Number(percent);
   }
 }

@@ -7,7 +7,7 @@ import { CHUNK_BYTES, joinChunks, splitChunks } from "../../../support/chunks.ts
 import { LONG_CONNECT_TIMEOUT_MS, sendRequest } from "../../../support/http.ts";
 import { interruptible } from "../../../support/interruptible.ts";
 import { computeDigest } from "../../../support/sha256.ts";
-import { type ByteRange, FULL_HINT, lateError } from "../storage.ts";
+import { type ByteRange, FULL, FULL_HINT, lateError } from "../storage.ts";
 import { type S3Credentials, type S3Request, signHeaders, encodeStrict } from "./signature.ts";
 
 export interface S3Connection {
@@ -136,17 +136,21 @@ export class S3Client {
     );
     return new CastleError("backup/place", {
       message: `${endpoint} rejected ${method} in bucket ${bucket}: ${status}${reported.length === 0 ? "" : ` ${reported.join(": ")}`}`,
-      hint: chooseHint(status, readRetryAfter(response, now())),
+      hint: isFull(response) ? FULL_HINT : chooseHint(status, readRetryAfter(response, now())),
       details: { status, path: url.pathname },
     });
   }
+}
+
+/** With 429, a quota limits the rate of requests. */
+function isFull({ status, bytes }: S3Response): boolean {
+  return status === 507 || (status !== 429 && FULL.test(bytes.toString("utf8")));
 }
 
 /** @param retryAfter milliseconds */
 function chooseHint(status: number, retryAfter: number): string {
   if (status === 400 || status === 403)
     return "check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION";
-  if (status === 507) return FULL_HINT;
   if (!isTransient(status)) return "check AWS_ENDPOINT_URL_S3, AWS_REGION, and who may use the bucket";
   const when = retryAfter > 0 ? `in ${Math.ceil(retryAfter / 1000)} s` : "later";
   return `the server is busy or has a fault; run the command again ${when}`;
@@ -190,7 +194,7 @@ function isTransient(status: number): boolean {
 function choosePause(response: S3Response | undefined, retries: number, now: Date): number | undefined {
   const pause = PAUSES_MS[retries];
   if (response === undefined) return retries < CONNECTION_RETRIES ? pause : undefined;
-  if (pause === undefined || !isTransient(response.status)) return undefined;
+  if (pause === undefined || !isTransient(response.status) || isFull(response)) return undefined;
   return Math.max(pause, readRetryAfter(response, now));
 }
 

@@ -3,8 +3,7 @@ import { posix } from "node:path";
 import pMap from "p-map";
 import type { FileEntryWithStats, SFTPWrapper, Stats } from "ssh2";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { FREE_SPACE } from "../folder.ts";
-import type { BackupStorage, ByteRange, SftpLocation } from "../storage.ts";
+import { type BackupStorage, type ByteRange, FULL_HINT, type SftpLocation } from "../storage.ts";
 import type { SftpServer, SshConnection } from "./connection.ts";
 import { openSession, relayRequests } from "./relay.ts";
 
@@ -50,7 +49,7 @@ export function createSftpStorage(server: SftpServer, node: SftpLocation["node"]
       throw new CastleError("backup/place", {
         message: `${address.url} cannot be ${verb}: ${isFull ? "the server reports a failure, as it does if its disk or the account's quota is full" : cause.message}`,
         hint: isFull
-          ? FREE_SPACE
+          ? FULL_HINT
           : `check the permissions of ${address.user}. Write PATH as sftp shows it to that account: a chroot hides its start`,
         cause,
       });

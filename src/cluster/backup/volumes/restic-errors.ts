@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { FULL_HINT } from "../../../clients/storage/storage.ts";
+import { FULL, FULL_HINT } from "../../../clients/storage/storage.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { parseJson } from "../../../support/json.ts";
 import { areaPath } from "../../../manifests/platform/storage/layout.ts";
@@ -54,12 +54,14 @@ export function resticError(
     const message = `It cannot be read completely: ${unread.replaceAll(`${areaPath("volumes")}/`, "")}`;
     return new CastleError("command/failed", { message, hint: "fix the cause, then run the command again" });
   }
-  const [damage, backend, full] = [DAMAGED, BACKEND, /no space left on device/i].map(findLine);
+  const [damage, backend, full] = [DAMAGED, BACKEND, FULL].map(findLine);
   if (damage !== undefined) return damagedRepositoryError(repository, damage);
   if (backend !== undefined) {
     return new CastleError("backup/place", {
       message: `restic cannot use ${where}: ${backend.replace(/ returned error, retrying after \S+/, ":")}`,
-      hint: `check that the server is running, has free space and can be reached from the nodes, then run the command again. ${FULL_HINT}`,
+      hint: FULL.test(backend)
+        ? FULL_HINT
+        : "check that the server is running, accepts the key, has free space within its quota, and can be reached from the nodes; then run the command again",
     });
   }
   if (full !== undefined) {
@@ -70,6 +72,6 @@ export function resticError(
   }
   return new CastleError("command/failed", {
     message: `restic failed with exit code ${exitCode}: ${lines.slice(-4).join("; ")}`,
-    hint: "run the command again",
+    hint: "fix the cause that restic names, then run the command again",
   });
 }

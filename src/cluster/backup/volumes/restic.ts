@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { Duplex, PassThrough } from "node:stream";
 import { z } from "zod";
-import { FREE_SPACE, isFull } from "../../../clients/storage/folder.ts";
+import { FULL, FULL_HINT } from "../../../clients/storage/storage.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
@@ -193,7 +193,7 @@ export function watchOutput(
 function folderError(folder: string, cause: Error): CastleError {
   return new CastleError("backup/place", {
     message: `${folder} cannot be used: ${cause.message}`,
-    hint: isFull(cause) ? FREE_SPACE : "check its permissions, then run the command again",
+    hint: FULL.test(cause.message) ? FULL_HINT : "check its permissions, then run the command again",
     cause,
   });
 }
