@@ -1,10 +1,14 @@
+import { once } from "node:events";
 import { Duplex } from "node:stream";
 import { setImmediate } from "node:timers/promises";
-import { describe, expect, it } from "vitest";
+import ssh2 from "ssh2";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { freePorts } from "../../../../test/fixtures/free-ports.ts";
 import { partial } from "../../../../test/fixtures/partial.ts";
 import { parseSftpAddress } from "./address.ts";
-import { generateKey, type SshConnection } from "./connection.ts";
+import { formatAuthorizedKey, generateKey, type SshConnection } from "./connection.ts";
 import { relayRequests } from "./relay.ts";
+import { createSftpStorage } from "./sftp.ts";
 
 it.each([
   ["sftp://me@NAS.lan/a b/", { url: "sftp://me@NAS.lan/a b", server: "nas.lan", port: 22, path: "/a b/" }],
@@ -119,4 +123,47 @@ it("generates only keys with a public key of full length", () => {
     return bytes.readUInt32BE(bytes.indexOf("ssh-ed25519") + "ssh-ed25519".length);
   });
   expect(new Set(lengths)).toEqual(new Set([32]));
+});
+
+/** Like OpenSSH, the server returns 100 names for each request. Each takes 100 ms, and it hangs after `answers` of them. */
+async function listFromAfar(pages: number, answers = Infinity) {
+  const [[port = 0], key] = [await freePorts(1), generateKey("nas")];
+  const attrs = { mode: 0o100_600, uid: 0, gid: 0, size: 1, atime: 0, mtime: 0 };
+  let page = 0;
+  const serve = (sftp: ssh2.SFTPWrapper) =>
+    sftp
+      .on("OPENDIR", (id) => sftp.handle(id, Buffer.of(1)))
+      .on("CLOSE", (id) => sftp.status(id, 0))
+      .on("READDIR", (id) => {
+        const names = Array.from({ length: 100 }, (_, at) => ({
+          filename: `${page}-${at}`,
+          longname: "",
+          attrs,
+        }));
+        if (++page > pages) sftp.status(id, 1);
+        else if (page <= answers) setTimeout(() => sftp.name(id, names), 100);
+      });
+  const server = new ssh2.Server({ hostKeys: [key.reveal()] }, (client) =>
+    client
+      .on("error", () => undefined)
+      .on("authentication", (login) => login.accept())
+      .on("session", (accept) => accept().on("sftp", (start) => serve(start()))),
+  );
+  await once(server.listen(port, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  const hostKeys = [formatAuthorizedKey(key)?.split(" ").slice(1, 3).join(" ") ?? ""];
+  return createSftpStorage({
+    address: parseSftpAddress(`sftp://me@127.0.0.1:${port}/backups`),
+    login: async () => ({ privateKey: key, hostKeys }),
+    signal: new AbortController().signal,
+    deadline: 2_000,
+  }).list();
+}
+
+it("lists a folder that takes longer than the deadline, as long as the server responds", async () => {
+  expect(await listFromAfar(25)).toHaveLength(2_500);
+});
+
+it("does not take the start of a listing for all of it", async () => {
+  await expect(listFromAfar(25, 2)).rejects.toThrow("did not respond within 2 s");
 });

@@ -10,7 +10,7 @@ import { openSession, relayRequests } from "./relay.ts";
 type Session = SshConnection & { readonly sftp: SFTPWrapper };
 
 /** Source: draft-ietf-secsh-filexfer-02. It has no status for a full disk. */
-const STATUS = { noSuchFile: 2, failure: 4 } as const;
+const STATUS = { end: 1, noSuchFile: 2, failure: 4 } as const;
 /** Every server accepts requests of this size. */
 const CHUNK_BYTES = 32 * 1024;
 const PARALLEL_CHUNKS = 64;
@@ -103,8 +103,19 @@ function ignoreUnsupported(error: ServerError): undefined {
   if (error.code !== undefined) throw error;
 }
 
+/** Given a path, ssh2 would make one request of all the round trips, which each bring about 100 names. */
 async function listFolder({ sftp, request }: Session, path: string): Promise<readonly FileEntryWithStats[]> {
-  return (await request<FileEntryWithStats[]>((done) => sftp.readdir(path, done)).catch(ignoreMissing)) ?? [];
+  const folder = await request<Buffer>((done) => sftp.opendir(path, done)).catch(ignoreMissing);
+  if (folder === undefined) return [];
+  const entries: FileEntryWithStats[] = [];
+  try {
+    for (;;) entries.push(...(await request<FileEntryWithStats[]>((done) => sftp.readdir(folder, done))));
+  } catch (error) {
+    if (error instanceof Error && "code" in error && error.code === STATUS.end) return entries;
+    throw error;
+  } finally {
+    await request((done) => sftp.close(folder, done));
+  }
 }
 
 function unlink({ sftp, request }: Session, path: string): Promise<void> {
