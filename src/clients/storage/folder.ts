@@ -1,7 +1,6 @@
 import { createReadStream } from "node:fs";
 import { readdir, readFile, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import pMap from "p-map";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { CHUNK_BYTES, joinChunks } from "../../support/chunks.ts";
@@ -16,6 +15,7 @@ import {
   type StoredFile,
 } from "./storage.ts";
 
+/** They share one deadline, because its timer costs as much as a `stat`. */
 const PARALLEL_STATS = 64;
 
 /**
@@ -43,17 +43,16 @@ export function createFolderStorage(folder: string, deadline?: number): BackupSt
     description: folder,
     location: { folder },
     list: async (subfolder = "") => {
-      const names = await limit(readdir(join(folder, subfolder)).catch(ignoreMissing));
-      const items = await pMap(
-        names ?? [],
-        async (name) => {
-          const found = await limit(stat(join(folder, subfolder, name)).catch(() => undefined));
-          if (found?.isFile() !== true) return [];
-          return [{ name, bytes: found.size, modified: found.mtimeMs, tag: `${found.ino} ${found.ctimeMs}` }];
-        },
-        { concurrency: PARALLEL_STATS },
-      );
-      return items.flat();
+      const names = (await limit(readdir(join(folder, subfolder)).catch(ignoreMissing))) ?? [];
+      const files: StoredFile[] = [];
+      const describe = async (name: string) => {
+        const found = await stat(join(folder, subfolder, name)).catch(() => undefined);
+        if (found?.isFile() !== true) return [];
+        return [{ name, bytes: found.size, modified: found.mtimeMs, tag: `${found.ino} ${found.ctimeMs}` }];
+      };
+      while (names.length > 0)
+        files.push(...(await limit(Promise.all(names.splice(0, PARALLEL_STATS).map(describe)))).flat());
+      return files;
     },
     read: (name, range) => limit(readContent(join(folder, name), range).catch(ignoreMissing)),
     write: (name, content) => writeFileAtomic(join(folder, name), content).catch(toPlaceError("written")),
