@@ -18,6 +18,8 @@ const DAMAGED =
   /ciphertext verification|invalid data returned|hash does not match|wrong data returned|not found in (?:repository|index)|(?<!bucket |provided )does not exist(?!, skipping)|is damaged|too short|repository contains errors|no matching ID|packs from index missing|index is not complete/i;
 const BACKEND =
   /\b(?:Save|Load|Stat|List|Remove)\(|unable to open (?:config|repository)|create repository|client\.\w+Object/;
+/** SFTP has only this general status for it, and restic can tell only if the whole disk is full. */
+const SFTP_QUOTA = /Save\(.*SSH_FX_FAILURE/;
 const LOCK =
   /by PID \d+ on (?<host>\S+) by .*?(?:\((?:(?<hours>\d+)h)?(?:(?<minutes>\d+)m)?[\d.]+s ago\)\s*)?storage ID (?<lock>[\da-f]{8})/s;
 
@@ -59,9 +61,10 @@ export function resticError(
   if (backend !== undefined) {
     return new CastleError("backup/place", {
       message: `restic cannot use ${where}: ${backend.replace(/ returned error, retrying after \S+/, ":")}`,
-      hint: FULL.test(backend)
-        ? FULL_HINT
-        : "check that the server is running, accepts the key, has free space within its quota, and can be reached from the nodes; then run the command again",
+      hint:
+        FULL.test(backend) || SFTP_QUOTA.test(backend)
+          ? FULL_HINT
+          : "check that the server is running, accepts the key, has free space within its quota, and can be reached from the nodes; then run the command again",
     });
   }
   if (full !== undefined) {
