@@ -5,7 +5,6 @@ import { fileURLToPath } from "node:url";
 import { execa } from "execa";
 import { documents } from "../src/cli/documents.ts";
 import { generateKey } from "../src/clients/secrets/age.ts";
-import { addLineage } from "../src/formats/backup/origin.ts";
 import { serveNightlyBackups } from "../test/fixtures/nightly-bucket.ts";
 
 const SPEC = `castle: home
@@ -21,7 +20,7 @@ const bucket = await serveNightlyBackups({
   castle: "home",
   count: Number(count),
   newest: new Date(),
-  origin: () => addLineage({ cluster: "1", hypervisor: "none" }),
+  origin: () => ({ cluster: "1", hypervisor: "none" }),
   claims: () => CLAIMS,
   isVerified: () => verified === "all",
   // Each file that castle wants then takes a request.

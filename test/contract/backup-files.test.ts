@@ -15,6 +15,7 @@ import { formatSidecars } from "../../src/formats/backup/sidecars.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { castle } from "../fixtures/cli-context.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";
+import { addLineage } from "../../src/formats/backup/origin.ts";
 
 const identity = await generateIdentity();
 const root = await mkdtemp(join(tmpdir(), "castle-files-"));
@@ -75,7 +76,7 @@ async function addBackup(day: number, more: Partial<BackupVolumes>, origin = ORI
       await identityToRecipient(identity),
     ),
   );
-  for (const [file, content] of formatSidecars(nameOf(day), origin, volumes))
+  for (const [file, content] of formatSidecars(nameOf(day), addLineage(origin), volumes))
     await storage.write(file, content);
 }
 
@@ -99,7 +100,7 @@ describe.skipIf(!canRunLab)("the files of a backup", () => {
       ...first,
       backup: nameOf(1),
       taken: onDay(1).toISOString(),
-      origin: ORIGIN,
+      origin: addLineage(ORIGIN),
     });
     await sh("echo third >$SHOP/files/report");
     await addBackup(3, { held: [await takeSnapshot("files")] });

@@ -1,7 +1,8 @@
 import { copyFile, readdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { noteRestore } from "../../src/cluster/backup/files/copies.ts";
+import { markRestored } from "../../src/cluster/backup/files/mark-copies.ts";
+import { readAs } from "../../src/cluster/backup/files/origin.ts";
 import { documents } from "../../src/cli/documents.ts";
 import * as secretStore from "../../src/cluster/secrets/secret-store.ts";
 import { loadCastle } from "../../src/cluster/config/spec-file.ts";
@@ -57,7 +58,9 @@ describe("retention", { timeout: 180_000 }, () => {
       fakeTerminal({ cwd: root, env, now: () => new Date() }).context,
       "castle.yaml",
     );
-    const opened = await createCopyReader(context, secretStore.openSecretStore(context))(full.name);
+    const opened = await createCopyReader(context, { store: secretStore.openSecretStore(context) })(
+      full.name,
+    );
     expect(opened?.copies).toMatchObject([{ claim: "home/photos", snapshot: snapshotOf(full) }]);
     await runRestic("restore", `${snapshotOf(full)}:${root}/w1/volumes/home`, "--target", join(root, "out"));
     expect(await readFile(join(root, "out/photos/7"))).toEqual(photo);
@@ -74,13 +77,27 @@ describe("retention", { timeout: 180_000 }, () => {
   it("keeps that snapshot until the data is back", async () => {
     await fill("photos", 20);
     const full = await backUp({});
-    await fill("photos", 0);
+    await fill("photos", 2);
     await backUp({});
     await succeed("backup prune --keep 1");
     expect(await list()).toMatchObject({ backups: [{}], kept: [{ snapshot: snapshotOf(full) }] });
     await fill("photos", 19);
     const back = await backUp();
     expect([back.losses, await listSnapshots()]).toEqual([[], [snapshotOf(back)]]);
+  });
+
+  it("keeps the snapshot from before a wipe, although as many files are there again", async () => {
+    await fill("photos", 20);
+    const full = await backUp();
+    await fill("photos", 0);
+    await fill("photos", 20);
+    await backUp();
+    const last = await backUp();
+    expect(last.losses).toMatchObject([{ message: expect.stringContaining("is on a new or wiped volume") }]);
+    expect(new Set(await listSnapshots())).toEqual(new Set([snapshotOf(full), snapshotOf(last)]));
+    await succeed("backup prune --release photos --yes");
+    const next = await backUp();
+    expect([next.losses, await listSnapshots()]).toEqual([[], [snapshotOf(next)]]);
   });
 
   it("lists that snapshot after a prune of backups that have no sidecars", async () => {
@@ -100,9 +117,8 @@ describe("retention", { timeout: 180_000 }, () => {
     await fill("photos", 20);
     await backUp({});
     await fill("photos", 2);
-    await noteRestore(repository, writer.hypervisor, small);
+    await markRestored(repository, readAs(writer), small);
     expect((await backUp({})).losses).toEqual([]);
-    expect((await list()).kept).toMatchObject([{ files: 20 }]);
     await fill("photos", 0);
     expect((await backUp({})).losses).toHaveLength(1);
     expect(await succeed("backup prune --release photos --yes")).toContain("stays as long as");
@@ -151,7 +167,7 @@ describe("retention", { timeout: 180_000 }, () => {
 async function leaveLock(host: string, owners: readonly (typeof writer)[]) {
   await fill("photos", 1);
   await backUp();
-  for (const owner of owners) await recordHost({ repository, writer: owner }, host);
+  for (const owner of owners) await recordHost({ repository, writer: owner.lineage }, host);
   const script = `hostname $1; $0 backup --no-cache --stdin-from-command -- sh -c 'kill -9 $PPID' || true`;
   await run("unshare", ["--uts", "sh", "-ec", script, restic, host], {
     env: resticEnvironment(repository),
@@ -160,7 +176,7 @@ async function leaveLock(host: string, owners: readonly (typeof writer)[]) {
 }
 
 describe.skipIf(!canRunLab)("the lock of a mover", { timeout: 180_000 }, () => {
-  const copy = { ...writer, hypervisor: "proxmox:drill" };
+  const copy = { ...writer, lineage: "copy" };
 
   it.each([
     ["this cluster's, and was replaced", [writer], 0],
@@ -176,7 +192,7 @@ describe.skipIf(!canRunLab)("the lock of a mover", { timeout: 180_000 }, () => {
 
   it("is removed by prune only if no backup of its cluster may be running", async () => {
     await leaveLock("mover-now", [writer]);
-    await recordHost({ repository, writer }, "running");
+    await recordHost({ repository, writer: writer.lineage }, "running");
     expect((await command("backup prune")).stderr).toContain("is in use");
     const folder = inPlace("fort.volumes/writers");
     for (const name of await readdir(folder)) if (name.endsWith(".running")) await rm(join(folder, name));

@@ -12,7 +12,6 @@ import { run } from "../../src/support/run.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { TemporaryPods } from "../../src/cluster/backup/volumes/claims/temporary-pods.ts";
 import { type Hook, withHooks } from "../../src/cluster/backup/volumes/run-hooks.ts";
-import { markRestored } from "../../src/cluster/backup/volumes/backup-lock.ts";
 import { DISK_PATH } from "../../src/formats/cluster/data-disk.ts";
 import { volumePath } from "../../src/manifests/platform/storage/layout.ts";
 import * as mover from "../../src/cluster/volumes/mover.ts";
@@ -31,6 +30,11 @@ import { memoryStore } from "../fixtures/memory-store.ts";
 import { part } from "../fixtures/parts.ts";
 import { openFolderMover } from "./backup/folder-mover.ts";
 import { execLocally } from "./backup/local-exec.ts";
+import { writeAs } from "../fixtures/backup-history.ts";
+import { markFilled } from "../../src/cluster/backup/volumes/backup-lock.ts";
+import { markRestored } from "../../src/cluster/backup/files/mark-copies.ts";
+import { readAs } from "../../src/cluster/backup/files/origin.ts";
+import { addLineage } from "../../src/formats/backup/origin.ts";
 
 // Real restic and sh. A node's data disk is a folder, and the cluster has no pods or PersistentVolumes.
 const restic = await part("restic");
@@ -77,7 +81,7 @@ async function backUp() {
       storage: repository.storage,
       retention: { count: 1 },
       recipient,
-      hypervisor: "lab:fort",
+      ...writeAs({ cluster: "", hypervisor: "lab:fort" }),
       cluster: { api, nodes: ["w1"], openRepository: async () => repository },
       report: () => undefined,
       now: () => new Date(),
@@ -148,12 +152,14 @@ describe("volumes in a folder", { timeout: 120_000 }, () => {
     expect(await listIds(repository, "snapshots")).toHaveLength(2);
 
     await rm(join(root, "w1/incoming"), { recursive: true });
-    await markRestored(api, "w1", first.volumes?.held[0]?.snapshot ?? "", signal);
-    // The mark alone does not count while the volume is empty.
-    await backUp();
-    expect(await listIds(repository, "snapshots")).toHaveLength(2);
+    // Neither the mark of a restore nor new files of the same size end the loss.
+    await markFilled(api, { claim: { namespace: "shop", name: "db" }, node: "w1" }, signal);
     await writeFile(join(root, "w1/volumes/shop/db/größe"), content);
-    await backUp();
+    expect((await backUp()).losses).toMatchObject([{ claim: "shop/db" }]);
+    expect(await listIds(repository, "snapshots")).toHaveLength(2);
+    const reader = readAs(addLineage({ cluster: "", hypervisor: "lab:fort" }));
+    await markRestored(repository, reader, first.volumes?.held ?? []);
+    expect((await backUp()).losses).toEqual([]);
     expect(await listIds(repository, "snapshots")).toHaveLength(1);
   });
 
@@ -224,7 +230,7 @@ it("announces a very large first copy while it can still be interrupted", async 
   const session = {
     api,
     repository,
-    writer: { cluster: "", hypervisor: "" },
+    writer: "lineage",
     disks: [],
     signal: interruption.signal,
   };

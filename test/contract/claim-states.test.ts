@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { type BackupVolumes, savedClaimShape } from "../../src/formats/backup/contents.ts";
 import { backupFileName, volumesFileName } from "../../src/formats/backup/file-name.ts";
-import { nameHypervisor } from "../../src/formats/backup/origin.ts";
+import { addLineage, nameHypervisor } from "../../src/formats/backup/origin.ts";
 import { formatSidecars, type Proof } from "../../src/formats/backup/sidecars.ts";
 import { writeProof } from "../../src/cluster/backup/files/stored-backups.ts";
 import { formatClaims } from "../../src/cli/commands/adopt.run.ts";
@@ -67,7 +67,7 @@ async function prepare(claims: readonly StubClaim[], section?: string) {
     const storage = openBackupStorage(context);
     const taken = new Date(AT.getTime() - hours * 3_600_000);
     const name = backupFileName({ castle: "fortress", taken });
-    const origin = { cluster: "1", hypervisor: nameHypervisor(context.castle) };
+    const origin = addLineage({ cluster: "1", hypervisor: nameHypervisor(context.castle) });
     await mkdir(storage.description, { recursive: true });
     await storage.write(name, Buffer.from("backup"));
     for (const { snapshot } of volumes?.held ?? [HELD])

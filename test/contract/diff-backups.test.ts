@@ -17,6 +17,7 @@ import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { createChange } from "../fixtures/diff-repository.ts";
 import { startHangingServer } from "../fixtures/hanging-server.ts";
 import { startS3Server } from "../fixtures/s3-server.ts";
+import { addLineage } from "../../src/formats/backup/origin.ts";
 
 let server: ApiServer;
 /** The virtual IP of each castle.yaml whose cluster was contacted. */
@@ -88,7 +89,7 @@ async function addBackups(storage: BackupStorage, now: Date): Promise<void> {
     await storage.write(name, Buffer.from("backup"));
     for (const [file, content] of formatSidecars(
       name,
-      { cluster: "1", hypervisor: "proxmox:192.0.2.2" },
+      addLineage({ cluster: "1", hypervisor: "proxmox:192.0.2.2" }),
       volumes,
     ))
       await storage.write(file, content);

@@ -18,6 +18,7 @@ import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
 import { part, partsStore } from "../fixtures/parts.ts";
 import { editMachine, type TestProxmox, startProxmox } from "./infra-hypervisor.ts";
+import { HOME, writeAs } from "../fixtures/backup-history.ts";
 
 const node = "keep-cp-1";
 const disks = [{ node, host: "pve1", volume: `local-lvm:vm-191099-data-${node}`, size: 10 }];
@@ -137,7 +138,7 @@ it("a warning then names the volumes that only backups have, until there are new
 it("no backup is taken until a restore has filled the new disks", async () => {
   const run = { ...(await openRun()), spec: "", identity: new Secret(""), retention: {} };
   await markRestoreStarted(run, "newest", { volumes: true });
-  await expect(createBackup({ ...run, recipient: "" })).rejects.toMatchObject({
+  await expect(createBackup({ ...run, ...writeAs(HOME), recipient: "" })).rejects.toMatchObject({
     code: "lifecycle/unfinished",
   });
 });

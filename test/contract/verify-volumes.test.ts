@@ -20,6 +20,7 @@ import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { openLocalMover } from "../fixtures/local-mover.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";
 import { encodeSnapshot } from "../fixtures/simulation/world/snapshot.ts";
+import { addLineage } from "../../src/formats/backup/origin.ts";
 
 const restic = await part("restic");
 const identity = await generateIdentity();
@@ -80,7 +81,11 @@ async function openBackup(snapshot = SNAPSHOT) {
   const configuration = { spec: "", files: new Map(), secrets: new Map([["volumes-key", repository.key]]) };
   const sealed = await sealBackup({ manifest, snapshot, configuration }, await identityToRecipient(identity));
   await storage.write(name, sealed);
-  for (const [file, content] of formatSidecars(name, { cluster: "id", hypervisor: "pve" }, volumes))
+  for (const [file, content] of formatSidecars(
+    name,
+    addLineage({ cluster: "id", hypervisor: "pve" }),
+    volumes,
+  ))
     await storage.write(file, content);
   const env = { ...context.env, PATH: process.env["PATH"], CASTLE_AGE_IDENTITY: identity };
   return {
@@ -168,7 +173,7 @@ it.skipIf(!canRunLab)("the schedule rereads one part a day, and stays at a damag
   const { session, sh } = await openBackup();
   const reread = async (day: number) => {
     const events: StepEvent[] = [];
-    await rereadData({ ...session, writer: { cluster: "", hypervisor: "" } }, "oak", {
+    await rereadData({ ...session, writer: "lineage" }, "oak", {
       report: (event) => events.push(event),
       now: () => new Date(day * 86_400_000),
     });

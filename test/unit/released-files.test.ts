@@ -12,8 +12,10 @@ import { readAllSecrets } from "../../src/clients/secrets/store.ts";
 import { createFolderStorage } from "../../src/clients/storage/folder.ts";
 import { sshKeysShape } from "../../src/formats/secrets/backup-access.ts";
 import { completeBackups } from "../../src/cluster/backup/files/complete-backups.ts";
-import { listCopies, listLosses } from "../../src/cluster/backup/files/copies.ts";
-import { findExpired } from "../../src/cluster/backup/files/retention.ts";
+import { listLosses } from "../../src/cluster/backup/files/choose-copy.ts";
+import { listCopies } from "../../src/cluster/backup/files/copies.ts";
+import { readAs } from "../../src/cluster/backup/files/origin.ts";
+import { findExpired, planRetention } from "../../src/cluster/backup/files/retention.ts";
 import { openStoredBackup } from "../../src/cluster/backup/files/rotated-secrets.ts";
 import { findLevel, readBackups } from "../../src/cluster/backup/files/stored-backups.ts";
 import { loadCastle } from "../../src/cluster/config/spec-file.ts";
@@ -34,6 +36,10 @@ import {
 } from "../fixtures/released-files.ts";
 import { encodeKeys } from "../fixtures/simulation/world/snapshot.ts";
 import { fortressOnProxmox } from "../fixtures/talos/castle.ts";
+import { addLineage } from "../../src/formats/backup/origin.ts";
+import { openHistory } from "../fixtures/backup-history.ts";
+import { known } from "../../src/spec/known.ts";
+import { proofFileName } from "../../src/formats/backup/file-name.ts";
 
 const now = () => new Date("2027-01-01");
 const isFrom = (first: ReleaseCommit, release: ReleaseCommit) => listReleasesFrom(first).includes(release);
@@ -167,7 +173,65 @@ describe("the backup", () => {
       [0, undefined],
       [20, undefined],
     ]);
-    expect(listLosses(copies, backups[0]?.name)).toMatchObject([{ claim: "shop/photos" }]);
+    expect(listLosses(copies, readAs(backups[0]?.origin), backups[0]?.name)).toMatchObject([
+      { claim: "shop/photos" },
+    ]);
+  });
+});
+
+/*
+ * Each release has left one backup. With `keep: 1`, 0.6.0 keeps it because it is verified. Without that record, it keeps
+ * the snapshots of a disk that no later backup has read, and the last full one of an emptied claim.
+ */
+describe.each(RELEASES)("the first retention of the files of %s", (release) => {
+  const retention = { count: 1, monthly: 0 };
+  const writer = addLineage({ cluster: "id", hypervisor: "lab:fort" });
+  async function open() {
+    const { storage } = await openCheckout(release);
+    await completeBackups(storage, await readBackups(storage, "fort"), {
+      identity: RELEASED_IDENTITY,
+      saves: true,
+    });
+    const backups = await readBackups(storage, "fort");
+    const copies = await listCopies(storage, "fort", backups);
+    const { backUp } = openHistory({ writer, retention, day: 900 }, storage);
+    return { storage, backups, copies, backUp, old: known(backups[0]) };
+  }
+
+  it("deletes nothing in a prune", async () => {
+    const { backups, copies } = await open();
+    const plan = planRetention(backups, { lineage: writer.lineage, retention, now: now() }, copies);
+    expect(plan).toMatchObject({ removed: [], expired: [], unjudged: [] });
+  });
+
+  it("deletes nothing after a backup of the same volumes", async () => {
+    const { storage, backUp, old } = await open();
+    const held = (old.volumes?.held ?? []).map((one, index) => ({ ...one, snapshot: `new-${index}` }));
+    const { name, removed, expired, losses } = await backUp({ held });
+    expect([removed, expired]).toEqual([[], []]);
+    expect(losses.map(({ claim }) => claim)).toEqual(release === "d7571582" ? ["shop/photos"] : []);
+    expect(await readBackups(storage, "fort")).toMatchObject([
+      { name, origin: { counter: 1 } },
+      { name: old.name },
+    ]);
+  });
+
+  it.each([
+    ["are on a new disk", { disk: "new" }],
+    ["are empty", { files: 0, bytes: 0 }],
+    ["could not be read", undefined],
+  ])("keeps the data of an unverified backup if the volumes %s", async (_, change) => {
+    const { storage, copies, backUp, old } = await open();
+    await storage.remove(proofFileName(old.name));
+    const held = (old.volumes?.held ?? []).flatMap((one, index) =>
+      change === undefined ? [] : { ...one, snapshot: `new-${index}`, ...change },
+    );
+    const { removed, expired } = await backUp({ held });
+    expect([removed, expired]).toEqual([old.origin?.isPinned === true ? [] : [old.name], []]);
+    const after = await listCopies(storage, "fort", await readBackups(storage, "fort"));
+    expect(after.map(({ snapshot }) => snapshot)).toEqual(
+      expect.arrayContaining(copies.map(({ snapshot }) => snapshot)),
+    );
   });
 });
 

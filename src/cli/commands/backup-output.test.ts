@@ -76,7 +76,7 @@ it.each(["data", "cluster"] as const)("a verification (%s) does not plainly pass
 });
 
 it("a kept snapshot has the remark too", () => {
-  const copy = { ...changed, backup: "old.age", taken: "", origin: undefined };
+  const copy = { ...changed, backup: "old.age", taken: "", origin: undefined, reason: "last" as const };
   expect(formatKept([copy]).join("\n")).toContain(`; ${REMARK}`);
   expect(toKeptData(copy).remark).toBe(REMARK);
 });

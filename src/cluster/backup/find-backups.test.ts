@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { beforeEach, expect, it } from "vitest";
 import { createComputer, createRoot, NAS } from "../../../test/fixtures/checkouts.ts";
 import { backupFileName } from "../../formats/backup/file-name.ts";
-import type { Origin } from "../../formats/backup/origin.ts";
+import { addLineage } from "../../formats/backup/origin.ts";
 import { formatSidecars } from "../../formats/backup/sidecars.ts";
 import { writeProof } from "./files/stored-backups.ts";
 import { findBackup, listWithinTimeout, summarizeBackups } from "./find-backups.ts";
@@ -16,7 +16,7 @@ const NAMESAKE = { ...OWN, cluster: "namesake" };
 const VOLUMES = { held: [], missing: [], foreign: [], disks: [] };
 
 /** @param origins of the backups, oldest first */
-async function open(origins: readonly (Origin | undefined)[]) {
+async function open(origins: readonly (typeof OWN | undefined)[]) {
   const computer = await createComputer("one", NAS);
   const crt = await readFile(
     new URL("../../../test/fixtures/talos/fortress-ca.crt", import.meta.url),
@@ -34,7 +34,7 @@ async function open(origins: readonly (Origin | undefined)[]) {
   for (const [index, name] of names.entries()) {
     const origin = origins[index];
     await storage.write(name, Buffer.of());
-    for (const file of origin === undefined ? [] : formatSidecars(name, origin, VOLUMES))
+    for (const file of origin === undefined ? [] : formatSidecars(name, addLineage(origin), VOLUMES))
       await storage.write(...file);
   }
   return { context, storage, names, warnings };

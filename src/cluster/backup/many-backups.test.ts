@@ -13,6 +13,8 @@ import { writeBackup } from "./volumes/write-backup.ts";
 import { findBackup, listWithinTimeout } from "./find-backups.ts";
 import { openBackupStorage } from "./open-storage.ts";
 import { examineData } from "../examination/status/examine-data.ts";
+import { addLineage } from "../../formats/backup/origin.ts";
+import { writeAs } from "../../../test/fixtures/backup-history.ts";
 
 beforeEach(createRoot);
 
@@ -99,7 +101,12 @@ describe("castle health", () => {
     const held = { claim: "shop/data", node: "a", disk: "1", snapshot: "1", bytes: 1, files: 1, hook: false };
     const taken = daysAgo(100).toISOString();
     put("fort.volumes/snapshots/1", Buffer.of());
-    await writeRecord(storage, "fort", { ...held, taken, backup: names[100] ?? "", origin: COPY });
+    await writeRecord(storage, "fort", {
+      ...held,
+      taken,
+      backup: names[100] ?? "",
+      origin: addLineage(COPY),
+    });
     expect((await examine()).volumes).toMatchObject({
       claims: [{ protection: "backed-up", reason: expect.stringContaining("lab:drill") }],
     });
@@ -146,7 +153,7 @@ it("a backup reads each earlier file once, and still sees a backup that was pinn
   const { context, storage, seen, names, put } = await open(30, { newest: daysAgo(1) });
   const [oldest = "", next] = names.toReversed();
   await readBackups(storage, "fort");
-  put(...formatOrigin(oldest, { ...OWN, hasVolumes: true, isPinned: true }));
+  put(...formatOrigin(oldest, { ...addLineage(OWN), hasVolumes: true, isPinned: true }));
   const manifest = {
     format: 1,
     castle: "fort",
@@ -158,7 +165,7 @@ it("a backup reads each earlier file once, and still sees a backup that was pinn
   const { removed } = await writeBackup(
     {
       ...context,
-      hypervisor: OWN.hypervisor,
+      ...writeAs(OWN),
       storage,
       retention: { count: 29 },
       recipient: await deriveRecipient(await generateKey()),

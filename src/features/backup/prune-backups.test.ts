@@ -5,33 +5,46 @@ import { recordHost } from "../../cluster/backup/volumes/restic-locks.ts";
 import { openBackupStorage } from "../../cluster/backup/open-storage.ts";
 import { Secret } from "../../support/secret.ts";
 import { pruneBackups, type PruneOptions } from "./prune-backups.ts";
+import { deriveLineage } from "../../formats/backup/origin.ts";
+import { known } from "../../spec/known.ts";
 
 const PHOTOS = "home/photos";
 
 async function open(spec = "backup: { keep: 1 }") {
-  const { context, addBackup } = await openCheckout(spec);
+  const { context, addBackup, seal } = await openCheckout(spec);
   const storage = openBackupStorage(context);
   /** A dry run by default. The user declines if `yes` is false. */
   const prune = ({ yes = true, ...options }: Partial<PruneOptions> = {}) =>
     pruneBackups(context, { yes, dryRun: true, ...options }, async (what) => {
       if (!yes) throw new Error(`declined to ${what}`);
     });
-  return { storage, addBackup, prune };
+  return { storage, addBackup, seal, prune };
 }
 
 describe("a prune", () => {
   it("deletes only the cluster's own expired backups, without a question, and not in a dry run", async () => {
-    const { storage, addBackup, prune } = await open();
+    const { storage, addBackup, seal, prune } = await open();
     const others = [
       await addBackup(2, { origin: { ...OWN_ORIGIN, cluster: "other-id" } }),
       await addBackup(1, { origin: { ...OWN_ORIGIN, hypervisor: "proxmox:pve" } }),
     ];
     const [expired, newest] = [await addBackup(3), await addBackup(4)];
+    await seal(newest);
     const list = async () => (await readBackups(storage, "fort")).map(({ name }) => name);
     await prune();
     expect(await list()).toEqual([newest, expired, ...others]);
     await prune({ dryRun: false, yes: false });
     expect(await list()).toEqual([newest, ...others]);
+  });
+
+  it("deletes nothing if the newest backup is damaged, and then keeps the intact one too", async () => {
+    const { storage, addBackup, seal, prune } = await open();
+    const [expired, intact, damaged] = [await addBackup(1), await addBackup(2), await addBackup(3)];
+    for (const name of [intact, damaged]) await seal(name);
+    await storage.write(damaged, known(await storage.read(damaged)).subarray(0, -1));
+    await expect(prune({ dryRun: false })).rejects.toMatchObject({ code: "backup/damaged" });
+    expect(await readBackups(storage, "fort")).toMatchObject([{ failure: { claims: [] } }, {}, {}]);
+    expect((await prune({ dryRun: false })).plan.removed).toEqual([expired]);
   });
 
   it("deletes the list of a backup whose file is gone after a question, unless it is another cluster's", async () => {
@@ -51,7 +64,7 @@ describe("a prune", () => {
     for (const name of [old, running]) await storage.remove(name);
     expect((await prune()).deleted).toEqual([running, old]);
     const repository = { storage, castle: "fort", key: new Secret("key") };
-    await recordHost({ repository, writer: OWN_ORIGIN }, "running");
+    await recordHost({ repository, writer: deriveLineage(OWN_ORIGIN) }, "running");
     expect((await prune()).deleted).toEqual([old]);
   });
 
@@ -108,14 +121,16 @@ describe("--release", () => {
     },
   );
 
-  it("reaches a snapshot from before the cluster's new ID, but deletes no backup of that time", async () => {
+  it("reaches a snapshot from before the cluster's new ID, which has the same lineage", async () => {
     const { addBackup, prune } = await open();
-    const origin = { ...OWN_ORIGIN, cluster: "former-id" };
+    const origin = { ...OWN_ORIGIN, cluster: "former-id", lineage: deriveLineage(OWN_ORIGIN) };
     await addBackup(1, { origin, claims: { [PHOTOS]: 20 } });
     await addBackup(2, { origin, claims: { [PHOTOS]: 20 } });
     await addBackup(3, { claims: { [PHOTOS]: 0 } });
     const { plan, released } = await prune({ release: PHOTOS });
-    expect(released).toMatchObject([{ origin, files: 20 }]);
-    expect([plan.removed, plan.expired]).toEqual([[], []]);
+    expect(released).toContainEqual(
+      expect.objectContaining({ origin: expect.objectContaining(origin), files: 20 }),
+    );
+    expect([plan.removed.length, plan.expired.length]).toEqual([2, 2]);
   });
 });

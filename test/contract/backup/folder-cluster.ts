@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
@@ -18,11 +18,14 @@ import * as mover from "../../../src/cluster/volumes/mover.ts";
 import { TemporaryPods } from "../../../src/cluster/backup/volumes/claims/temporary-pods.ts";
 import { withResticAccess } from "../../../src/cluster/backup/volumes/local-restic.ts";
 import { listIds, type VolumeRepository } from "../../../src/cluster/backup/volumes/repository.ts";
-import { type WrittenBackup, writeBackup } from "../../../src/cluster/backup/volumes/write-backup.ts";
+import { writeBackup } from "../../../src/cluster/backup/volumes/write-backup.ts";
 import { castle } from "../../fixtures/cli-context.ts";
 import { memoryStore } from "../../fixtures/memory-store.ts";
 import { part } from "../../fixtures/parts.ts";
 import { openFolderMover } from "./folder-mover.ts";
+import { writeAs } from "../../fixtures/backup-history.ts";
+import { addLineage } from "../../../src/formats/backup/origin.ts";
+import type { WrittenBackup } from "../../../src/cluster/backup/files/store-backup.ts";
 
 // Real restic, sh and commands. The data disk of the node w1 is a folder.
 export const restic = await part("restic");
@@ -30,7 +33,7 @@ export const restic = await part("restic");
 export const api = { call: async () => ({ status: 200, body: { items: [] } }) } as unknown as KubernetesApi;
 export const { signal } = new AbortController();
 export const identity = await generateIdentity();
-export const writer = { cluster: "id", hypervisor: "lab:fort" };
+export const writer = addLineage({ cluster: "id", hypervisor: "lab:fort" });
 const SPEC = "castle: fort\nhypervisor: lab\n";
 const key = new Secret("the key");
 export let root: string;
@@ -78,11 +81,11 @@ export const runRestic = (...args: string[]) =>
     run(restic, [...args, ...flags, "--no-cache"], { env, cwd: root }),
   );
 
-/** Replaces the claim's files with new ones. */
+/** Overwrites the claim's files in place, and deletes the further ones. */
 export async function fill(name: string, files: number, bytes = 10_000) {
   const folder = join(root, "w1/volumes/home", name);
-  await rm(folder, { recursive: true, force: true });
   await mkdir(folder, { recursive: true });
+  for (const file of await readdir(folder)) if (Number(file) >= files) await rm(join(folder, file));
   for (let index = 0; index < files; index++) await writeFile(join(folder, `${index}`), randomBytes(bytes));
 }
 
@@ -92,7 +95,16 @@ export async function backUp(retention: { count?: number } = { count: 1 }) {
   const recipient = await identityToRecipient(identity);
   const cluster = { api, nodes: ["w1"], openRepository: async () => repository };
   return writeBackup(
-    { ...repository, ...writer, retention, recipient, cluster, report, now: () => new Date(), signal },
+    {
+      ...repository,
+      ...writeAs(writer),
+      retention,
+      recipient,
+      cluster,
+      report,
+      now: () => new Date(),
+      signal,
+    },
     {
       manifest: { format: 1, castle: "fort", cluster: "id", taken: new Date().toISOString(), ...about },
       snapshot: Buffer.of(),

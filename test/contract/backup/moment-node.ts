@@ -77,7 +77,7 @@ export async function openMomentNode(restic: string) {
     report: () => undefined,
     skips: () => false,
     disks: [{ node: "w1", disk: "d1", restored: [] }],
-    writer: { cluster: "", hypervisor: "lab:fort" },
+    writer: "lineage",
   };
   const runRestic = (...args: string[]) =>
     run(restic, [...args, "--no-cache"], { env: resticEnvironment(repository) });

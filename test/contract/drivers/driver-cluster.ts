@@ -34,6 +34,7 @@ import type { ApiServer } from "../../fixtures/api-server.ts";
 import { part } from "../../fixtures/parts.ts";
 import { describeNodeFolder } from "../../fixtures/static-claims.ts";
 import { openFolderMover } from "../backup/folder-mover.ts";
+import { writeAs } from "../../fixtures/backup-history.ts";
 
 export const { signal } = new AbortController();
 export const namespace = "family";
@@ -163,7 +164,7 @@ export class DriverCluster {
         storage: repository.storage,
         retention: {},
         recipient: await identityToRecipient(await generateIdentity()),
-        hypervisor: "lab:fort",
+        ...writeAs({ cluster: "", hypervisor: "lab:fort" }),
         cluster: {
           api: this.api,
           nodes: hasDataDisk ? [NODE] : [],

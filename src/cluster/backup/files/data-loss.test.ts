@@ -1,12 +1,14 @@
 import { describe, expect, it } from "vitest";
-import { known } from "../../../spec/known.ts";
+import { HOME, openHistory, VOLUME } from "../../../../test/fixtures/backup-history.ts";
 import type { HeldVolume } from "../../../formats/backup/contents.ts";
-import { listLosses, mergeCopies, type StoredCopy } from "./copies.ts";
-import { selectFuller } from "./data-loss.ts";
-import { planRetention } from "./retention.ts";
-import type { StoredBackup } from "./stored-backups.ts";
+import { addLineage } from "../../../formats/backup/origin.ts";
+import { listLosses } from "./choose-copy.ts";
+import type { StoredCopy } from "./copies.ts";
+import { isWiped } from "./data-loss.ts";
+import { markRestored } from "./mark-copies.ts";
+import { readAs } from "./origin.ts";
 
-const writer = { cluster: "id", hypervisor: "proxmox:pve" };
+const writer = addLineage(HOME);
 const MIB = 1024 ** 2;
 const source = { storageClass: "local-path", method: "files" } as const;
 
@@ -16,32 +18,19 @@ type Night = number | Partial<HeldVolume> | "deleted";
  * Takes a backup each night with `keep: 1`. A number is that many files of 1 MiB.
  * @returns the nights of the snapshots that are kept besides the last backup, and of the one that its warning names
  */
-function backUp(nights: readonly Night[], common: Partial<HeldVolume> = {}, restored: string[] = []) {
-  let backups: readonly StoredBackup[] = [];
-  let records: readonly StoredCopy[] = [];
-  for (const [index, night] of nights.entries()) {
-    const [name, taken] = [String(index), new Date(index * 86_400_000)];
-    const about = { claim: "a/photos", node: "w", disk: "1", snapshot: name, hook: false };
+async function backUp(nights: readonly Night[], common: Partial<HeldVolume> = {}) {
+  const history = openHistory({ retention: { count: 1, monthly: 0 } });
+  let hint: string | undefined;
+  for (const night of nights) {
     const size = typeof night === "number" ? { files: night, bytes: night * MIB } : night;
-    const held = size === "deleted" ? [] : [{ ...about, files: 1, bytes: 1, ...common, ...size }];
-    const disks = common.source === undefined ? ["1"] : held.map(({ disk }) => disk);
-    const volumes = { held, missing: [], foreign: [], disks, restored };
-    const origin = { ...writer, hasVolumes: true };
-    backups = [{ name, taken, bytes: 1, proof: undefined, volumes, origin }, ...backups];
-    const plan = planRetention(
-      backups,
-      { writer, retention: { count: 1 }, now: taken },
-      mergeCopies(backups, records),
-    );
-    backups = backups.filter((backup) => !plan.removed.includes(backup.name));
-    records = plan.records;
+    const held = size === "deleted" ? [] : [{ ...common, ...size }];
+    const { losses } = await history.backUp({ held, ...(common.source === undefined && { disks: ["1"] }) });
+    hint = losses[0]?.hint;
   }
-  const [loss] = listLosses(mergeCopies(backups, records), backups[0]?.name);
-  const named = /--from (\d+)/.exec(loss?.hint ?? "")?.[1];
   return {
-    backups: backups.length,
-    kept: records.map(({ backup }) => Number(backup)).toReversed(),
-    named: named && Number(named),
+    backups: (await history.listBackups()).length,
+    kept: (await history.listSnapshots()).filter((night) => night < nights.length - 1),
+    named: hint && history.names.findIndex((name) => hint.includes(name)),
   };
 }
 
@@ -51,26 +40,24 @@ describe.each([{}, { source }])("a claim with %j", (common) => {
   it.each<[string, Night[], number[], number | undefined]>([
     ["grows", [10, 20, 30], [], undefined],
     ["varies a little", [100, 95, 100, 92], [], undefined],
-    ["is emptied", [90, 100, ...repeat(0, 200)], [1], 1],
+    ["is emptied", [90, 100, ...repeat(0, 100)], [1], 1],
     ["is refilled with a few default files", [100, 0, 3, 4, 5], [0], 0],
     ["gets new files, which are not its data", [100, 0, 30, 60, 80], [0], 0],
     ["is emptied twice", [100, 0, 20, 0], [0, 2], 0],
     ["gets its data back", [100, 0, 0, 100], [], undefined],
-    ["loses its files gradually", [100, 85, 72, 61, 52, 44], [0], 0],
-    ["is tidied up", [100, 70, 70], [0], undefined],
-    ["was tidied up long ago", [100, ...repeat(70, 91)], [], undefined],
-    ["is tidied up and later emptied", [100, 70, 70, 0], [0, 2], 2],
+    ["is tidied up", [100, 70, 70], [], undefined],
+    ["is tidied up and later emptied", [100, 70, 70, 0], [2], 2],
     ["loses its files but not its bytes", [100, { files: 2, bytes: 100 * MIB }], [0], 0],
     ["loses its bytes but not its files", [100, { files: 100, bytes: 0 }], [0], 0],
     ["loses SQLite's two extra files", [3, { files: 1, bytes: 3 * MIB }], [], undefined],
-    ["is tiny and shrinks", [{ bytes: 900 }, { bytes: 10 }], [0], undefined],
+    ["is tiny and shrinks", [{ bytes: 900 }, { bytes: 10 }], [], undefined],
     ["is tiny and is emptied", [{ bytes: 900 }, 0], [0], 0],
-  ])("that %s", (_, nights, kept, named) => {
-    expect(backUp(nights, common)).toEqual({ backups: 1, kept, named });
+  ])("that %s", async (_, nights, kept, named) => {
+    expect(await backUp(nights, common)).toEqual({ backups: 1, kept, named });
   });
 
-  it("that is emptied and then deleted keeps its full snapshot", () => {
-    expect(backUp([100, 0, "deleted", "deleted", "deleted"], common).kept).toContain(0);
+  it("that is emptied and then deleted keeps its full snapshot", async () => {
+    expect((await backUp([100, 0, "deleted", "deleted", "deleted"], common)).kept).toContain(0);
   });
 });
 
@@ -93,23 +80,48 @@ it.each<[string, Night[], number[], number | undefined]>([
   ["loses them, and takes over the other folder", [nest(20, 1000), nest(0, 1000), 1000], [0], 0],
   ["hands a folder to a new volume", [nest(100, 10), nest(10, 100, ["films", "tv"])], [], undefined],
   ["has no files of its own", [nest(0, 100), nest(0, 100)], [], undefined],
-])("a claim with another volume in its folder that %s", (_, nights, kept, named) => {
-  expect(backUp(nights, { source })).toEqual({ backups: 1, kept, named });
+])("a claim with another volume in its folder that %s", async (_, nights, kept, named) => {
+  expect(await backUp(nights, { source })).toEqual({ backups: 1, kept, named });
 });
 
-it("keeps only the snapshot of a deleted claim, and reports a claim that is created again empty", () => {
-  expect(backUp([5, 5, "deleted", "deleted"], { source })).toEqual({ backups: 1, kept: [1] });
-  expect(backUp([5, "deleted", { disk: "2" }], { source })).toEqual({ backups: 1, kept: [0], named: 0 });
+it("keeps only the snapshot of a deleted claim, and reports a claim that is created again empty", async () => {
+  expect(await backUp([5, 5, "deleted", "deleted"], { source })).toEqual({ backups: 1, kept: [1] });
+  expect(await backUp([5, "deleted", { disk: "2" }], { source })).toEqual({
+    backups: 1,
+    kept: [0],
+    named: 0,
+  });
 });
 
-it("does not trust the annotation that an earlier release has copied into a backup", () => {
-  expect(backUp([5, { disk: "2", files: 5, bytes: 5 * MIB }], { source }, ["0"]).kept).toEqual([0]);
+it("reports a gradual loss against a monthly snapshot, and then keeps that beyond its year", async () => {
+  const { backUp: takeBackup, listSnapshots, names } = openHistory({ retention: { count: 1 } });
+  const losses = [];
+  for (const [day, files] of [
+    [30, 100],
+    [31, 85],
+    [32, 70],
+    [33, 55],
+    [34, 44],
+    [800, 44],
+    [801, 44],
+  ] as const)
+    losses.push((await takeBackup({ day, held: [{ files, bytes: files * MIB }] })).losses[0]?.hint);
+  expect(losses.map((hint) => hint?.includes(names[0] ?? "") === true)).toEqual([
+    false,
+    false,
+    false,
+    false,
+    true,
+    true,
+    true,
+  ]);
+  expect(await listSnapshots()).toEqual([0, 3, 6]);
 });
 
-it("compares a database's base backups across a change of its primary", () => {
+it("compares a database's base backups across a change of its primary", async () => {
   const common = { source: { ...source, method: "base-backup" } } as const;
   const nights = [{ claim: "a/db-1", bytes: 900 * MIB }, ...repeat({ claim: "a/db-2", bytes: 40 * MIB }, 2)];
-  expect(backUp(nights, common)).toMatchObject({ kept: [0], named: 0 });
+  expect(await backUp(nights, common)).toMatchObject({ kept: [0], named: 0 });
 });
 
 it("reports a loss although the owner has replaced a larger copy with an older one", () => {
@@ -125,24 +137,64 @@ it("reports a loss although the owner has replaced a larger copy with an older o
       ...(files === 43 && { decision: "replaced" }),
     }),
   );
-  expect(listLosses(copies, "0")).toMatchObject([{ hint: expect.stringContaining("--from 2") }]);
+  expect(listLosses(copies, readAs(writer), "0")).toMatchObject([
+    { hint: expect.stringContaining("--from 2") },
+  ]);
 });
 
-it("a date that a slow clock has moved back by a year does not end the protection of a shrunk claim", () => {
-  const [full, shrunk] = [
-    ["2026-01-01", "20270101", 1_000],
-    ["2027-01-04", "20270104", 600],
-  ].map(([day, named, files]) => ({
-    claim: "a/photos",
-    node: "w",
-    disk: "1",
-    snapshot: String(named),
-    hook: false,
-    origin: writer,
-    files: Number(files),
-    bytes: Number(files) * MIB,
-    taken: `${day}T00:00:00.000Z`,
-    backup: `home-${named}T000000.000Z.castle-backup.age`,
-  }));
-  expect(selectFuller([known(shrunk), known(full)])).toMatchObject([{ files: 1_000 }]);
+describe("isWiped", () => {
+  const births = { folder: 1_000, oldest: 2_000, youngest: 9_000 };
+  const before = { ...VOLUME, snapshot: "before", files: 10, births };
+  const newFiles = { ...births, oldest: 60_000, youngest: 61_000 };
+  const newFolder = { ...newFiles, folder: 59_000 };
+
+  it.each<[string, boolean, Partial<HeldVolume>, Partial<HeldVolume>?]>([
+    ["nothing has changed", false, {}],
+    ["only the youngest file is left", false, { births: { ...newFiles, oldest: 9_000 } }],
+    ["the same volume is on another node", false, { disk: "2" }],
+    ["all files are new", true, { births: newFiles }],
+    ["no file is left", true, { files: 0, births: { folder: 1_000 } }],
+    ["all of nine files are new", false, { births: newFiles }, { files: 9 }],
+    ["the folder of one file is new", true, { births: newFolder }, { files: 1 }],
+    ["the folder is new, and the former one was empty", false, { births: newFolder }, { files: 0 }],
+    ["castle has filled the new folder", false, { births: newFolder, filledAt: 61 }],
+    ["it was wiped after castle had filled it", true, { births: newFiles, filledAt: 9 }],
+    ["the folder is newer than what castle has filled", true, { births: newFolder, filledAt: 9 }],
+    [
+      "the disk is the same, and the earlier backup has no births",
+      false,
+      { births: newFolder },
+      { births: undefined },
+    ],
+    ["the disk is new, and has no births", true, { disk: "2", births: undefined }],
+    ["castle has filled such a disk", false, { disk: "2", births: undefined, filledAt: 61 }],
+    [
+      "0.6.0 has restored the snapshot to it",
+      false,
+      { disk: "2", births: undefined, restoredFrom: "before" },
+    ],
+  ])("if %s: %s", (_, expected, now, earlier = {}) => {
+    expect(isWiped({ ...before, ...now }, { ...before, ...earlier })).toBe(expected);
+  });
+});
+
+it("a database that has initialized itself again keeps its real copy, until that is restored", async () => {
+  const { backUp: takeBackup, listSnapshots, place } = openHistory({ retention: { count: 1, monthly: 0 } });
+  const born = (at: number) => ({
+    files: 1_000,
+    bytes: 40 * MIB,
+    births: { folder: 1, oldest: at, youngest: at },
+  });
+  const real = await takeBackup({ held: [born(1_000)] });
+  for (const day of [1, 2, 500])
+    expect((await takeBackup({ day, held: [born(5_000)] })).losses).toMatchObject([
+      {
+        message: expect.stringContaining("is on a new or wiped volume"),
+        hint: expect.stringContaining(real.name),
+      },
+    ]);
+  expect(await listSnapshots()).toEqual([0, 3]);
+  await markRestored(place, readAs(writer), real.volumes?.held ?? []);
+  expect((await takeBackup({ day: 501, held: [{ ...born(9_000), filledAt: 9 }] })).losses).toEqual([]);
+  expect(await listSnapshots()).toEqual([4]);
 });

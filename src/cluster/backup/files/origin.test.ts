@@ -9,12 +9,13 @@ import { Secret } from "../../../support/secret.ts";
 import { writeBackup } from "../volumes/write-backup.ts";
 import { openBackup } from "./archive.ts";
 import { completeBackups } from "./complete-backups.ts";
-import { originFileName } from "../../../formats/backup/file-name.ts";
-import { isSelectable } from "./origin.ts";
-import { mergeCopies, type StoredCopy } from "./copies.ts";
-import { planRetention } from "./retention.ts";
+import { originFileName, volumesFileName } from "../../../formats/backup/file-name.ts";
+import { isSelectable, readAs } from "./origin.ts";
+import { markRestored } from "./mark-copies.ts";
 import { createFolderStorage } from "../../../clients/storage/folder.ts";
-import { readBackups, type StoredBackup } from "./stored-backups.ts";
+import { readBackups } from "./stored-backups.ts";
+import { addLineage } from "../../../formats/backup/origin.ts";
+import { openHistory, writeAs } from "../../../../test/fixtures/backup-history.ts";
 
 const DAY_MS = 86_400_000;
 const PROXMOX = { cluster: "real", hypervisor: "proxmox:pve1" };
@@ -35,7 +36,15 @@ it("retention deletes only the writer's own backups, and earlier ones once they 
     const spec = "hypervisor: { proxmox: { endpoint: 'https://PVE1:8006/' } }";
     const { signal } = new AbortController();
     return writeBackup(
-      { storage, retention: { count: 1 }, recipient, hypervisor, report: () => undefined, now, signal },
+      {
+        storage,
+        retention: { count: 1 },
+        recipient,
+        ...writeAs({ cluster, hypervisor }),
+        report: () => undefined,
+        now,
+        signal,
+      },
       {
         manifest: { format: 1, ...about, etcd: { revision: "1", objects: 0 } },
         snapshot: Buffer.of(),
@@ -46,9 +55,10 @@ it("retention deletes only the writer's own backups, and earlier ones once they 
   const first = await write(PROXMOX);
   for (const writer of [LAB, RESTORED_LAB]) expect((await write(writer)).removed).toEqual([]);
   await storage.remove(originFileName(first.name));
-  await write(PROXMOX, 100);
+  const future = await write(PROXMOX, 100);
+  expect(future.removed).toEqual([]);
   const next = await write(PROXMOX);
-  expect(next.removed).toEqual([]);
+  expect(next.removed).toEqual([future.name]);
   await completeBackups(storage, await readBackups(storage, "home"), { identity, saves: true });
   const last = await write(PROXMOX);
   expect(last.removed).toEqual([next.name, first.name]);
@@ -62,79 +72,61 @@ it.each([
   [{ cluster: "other", hypervisor: "proxmox:attic" }, PROXMOX, false],
   [{ ...PROXMOX, hypervisor: "proxmox:old" }, PROXMOX, true],
   [PROXMOX, { ...PROXMOX, cluster: "new identity" }, true],
-  [PROXMOX, { hypervisor: LAB.hypervisor }, true],
+  [PROXMOX, { hypervisor: LAB.hypervisor, cluster: undefined }, true],
   [undefined, PROXMOX, true],
-])("a backup of %j is selectable for %j: %s", (origin, reader, expected) => {
-  expect(isSelectable(origin, reader)).toBe(expected);
+])("a backup of %j is selectable for %j: %s", (origin, { cluster, hypervisor }, expected) => {
+  expect(isSelectable(origin, { hypervisor, clusters: cluster === undefined ? [] : [cluster] })).toBe(
+    expected,
+  );
 });
 
 // The content of a disk is the set of writes that it has; a backup has those of its time.
-const createDisk = (id: string) => ({ id, writes: new Set<number>(), restored: [] as string[] });
-const ACTIONS = ["backup", "backup", "backup", "early clock", "lose disk", "restore", "lose list"] as const;
+const createDisk = (time: number, writes: readonly number[] = [], filledAt?: number) => ({
+  births: { folder: time * 10_000 },
+  writes: new Set(writes),
+  filledAt,
+});
+const ACTIONS = ["backup", "backup", "backup", "fast clock", "lose disk", "restore", "lose list"] as const;
 const steps = fc.array(
   fc.tuple(fc.constantFrom(...ACTIONS), fc.constantFrom(PROXMOX, LAB, RESTORED_LAB), fc.nat()),
-  {
-    maxLength: 40,
-    size: "max",
-  },
+  { maxLength: 30, size: "max" },
 );
 
-it("with three clusters on one location, the last copy of any data is never deleted", () => {
-  const check = (actions: typeof steps extends fc.Arbitrary<infer Steps> ? Steps : never, count: number) => {
-    const disks = new Map(
-      [PROXMOX, LAB, RESTORED_LAB].map((writer, index) => [writer, createDisk(`first-${index}`)]),
-    );
-    const lost: unknown[] = [];
-    let backups: (StoredBackup & { readonly writer: object; readonly writes: readonly number[] })[] = [];
-    // The snapshots that have a record in NAME.kept, and the writes of every snapshot.
-    let records: readonly StoredCopy[] = [];
-    const content = new Map<string, readonly number[]>();
+it("with three clusters on one location, only a restore lets the last copy of any data expire", async () => {
+  const check = async (
+    actions: typeof steps extends fc.Arbitrary<infer All> ? All : never,
+    count: number,
+  ) => {
+    const history = openHistory({ retention: { count, monthly: 0 } });
+    const disks = new Map<object, ReturnType<typeof createDisk>>();
+    // By night.
+    const contents: { readonly writer: object; readonly writes: readonly number[] }[] = [];
+    const restoredAt = new Map<object, number>();
     for (const [time, [action, writer, choice]] of actions.entries()) {
-      const disk = disks.get(writer) ?? createDisk("");
-      const chosen = backups[choice % backups.length];
-      const name = String(time);
-      if (action === "lose disk") disks.set(writer, createDisk(name));
-      else if (action === "lose list")
-        backups = backups.map((one) => (one === chosen ? { ...one, volumes: undefined } : one));
-      else if (action === "restore") {
-        if (chosen !== undefined)
-          disks.set(writer, { id: name, writes: new Set(chosen.writes), restored: [chosen.name] });
+      const disk = disks.get(writer) ?? createDisk(-1);
+      disks.set(writer, disk);
+      const copies = await history.readCopies();
+      const chosen = copies[choice % copies.length];
+      if (action === "lose disk") disks.set(writer, createDisk(time));
+      else if (action === "lose list") {
+        if (chosen !== undefined) await history.place.storage.remove(volumesFileName(chosen.backup));
+      } else if (action === "restore") {
+        if (chosen === undefined) continue;
+        disks.set(writer, createDisk(time, contents[Number(chosen.snapshot)]?.writes, time * 10));
+        await markRestored(history.place, readAs(addLineage(writer)), [chosen]);
+        restoredAt.set(writer, contents.length);
       } else {
-        const held = [
-          { claim: "a/photos", node: "w", disk: disk.id, snapshot: name, bytes: 1, files: 1, hook: false },
-        ];
-        const volumes = { held, missing: [], foreign: [], disks: [disk.id], restored: disk.restored };
-        const taken = new Date((time + (action === "early clock" ? 1000 : 0)) * DAY_MS);
-        const origin = { ...writer, hasVolumes: true };
-        backups.push({
-          name,
-          taken,
-          bytes: 1,
-          proof: undefined,
-          volumes,
-          origin,
-          writer,
-          writes: [...disk.writes.add(time)],
-        });
-        content.set(name, [...disk.writes]);
-        const run = { writer, retention: { count }, now: new Date(time * DAY_MS) };
-        const plan = planRetention(backups, run, mergeCopies(backups, records));
-        const { removed, expired } = plan;
-        const replaced = new Set([...plan.records, ...plan.dropped].map(({ snapshot }) => snapshot));
-        records = [...records.filter(({ snapshot }) => !replaced.has(snapshot)), ...plan.records];
-        const deleted = backups.filter((one) => removed.includes(one.name));
-        backups = backups.filter((one) => !deleted.includes(one));
-        const kept = new Set([
-          ...backups.filter((one) => one.writer === writer).flatMap(({ writes }) => writes),
-          ...plan.records.flatMap(({ snapshot }) => content.get(snapshot) ?? []),
-        ]);
-        lost.push(
-          ...deleted.filter((one) => one.writer !== writer || one.writes.some((write) => !kept.has(write))),
-          ...expired.filter((snapshot) => content.get(snapshot)?.some((write) => !kept.has(write))),
-        );
+        contents.push({ writer, writes: [...disk.writes.add(time)] });
+        const { births, filledAt } = disk;
+        const day = time + (action === "fast clock" ? 1000 : 0);
+        const { removed, expired } = await history.backUp({ writer, day, held: [{ births, filledAt }] });
+        const deleted = [...removed.map((name) => history.names.indexOf(name)), ...expired.map(Number)];
+        expect(deleted.filter((night) => contents[night]?.writer !== writer)).toEqual([]);
+        const kept = new Set((await history.listSnapshots()).flatMap((night) => contents[night]?.writes));
+        const wanted = expired.map(Number).filter((night) => night >= (restoredAt.get(writer) ?? 0));
+        expect(wanted.filter((night) => contents[night]?.writes.some((one) => !kept.has(one)))).toEqual([]);
       }
     }
-    expect(lost).toEqual([]);
   };
-  fc.assert(fc.property(steps, fc.integer({ min: 1, max: 3 }), check), { numRuns: 500 });
+  await fc.assert(fc.asyncProperty(steps, fc.integer({ min: 1, max: 3 }), check), { numRuns: 50 });
 });

@@ -26,7 +26,7 @@ const backup: RestoreCandidate = {
 const target: RestoreTarget = {
   castle: testCastle(),
   known: identity,
-  newest: new Date(backup.manifest.taken),
+  newer: undefined,
   now: new Date("2026-06-02T00:00:00Z"),
   allowOld: false,
 };
@@ -54,7 +54,7 @@ describe("the check of a backup before a restore", () => {
       "backup/version: Talos v1.10.0, but the cluster is configured for v1.11.5",
     ],
     ["another Kubernetes", { kubernetes: "v1.33.0" }, {}, "backup/version: Kubernetes v1.33.0"],
-    ["a newer beside it", {}, { newest: new Date("2026-06-01T12:00:00Z") }, "backup/old: 2026-06-01T12"],
+    ["a newer beside it", {}, { newer: "c.age is newer" }, "backup/old: c.age is newer"],
     ["more than a week", {}, { now: new Date("2026-06-08T00:00:01Z") }, "backup/old: 7 days"],
   ])("rejects a backup: %s", (_, manifest, change, message) => {
     const [code = "", words = ""] = message.split(": ");

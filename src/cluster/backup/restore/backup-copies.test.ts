@@ -3,12 +3,11 @@ import { beforeEach, expect, it } from "vitest";
 import { openCheckout } from "../../../../test/fixtures/checked-out-cluster.ts";
 import { createComputer, createRoot, NAS } from "../../../../test/fixtures/checkouts.ts";
 import { backupFileName } from "../../../formats/backup/file-name.ts";
-import { formatOrigin, formatSidecars } from "../../../formats/backup/sidecars.ts";
-import { readBackups } from "../files/stored-backups.ts";
-import { known } from "../../../spec/known.ts";
+import { formatSidecars } from "../../../formats/backup/sidecars.ts";
 import { openBackupStorage } from "../open-storage.ts";
 import { openSecretStore } from "../../secrets/secret-store.ts";
-import { createCopyReader, listOwnCopies } from "./backup-copies.ts";
+import { createCopyReader } from "./backup-copies.ts";
+import { addLineage } from "../../../formats/backup/origin.ts";
 
 beforeEach(createRoot);
 
@@ -28,31 +27,19 @@ it.each([
   if (origin !== undefined) {
     const name = backupFileName({ castle: "fort", taken: new Date(2020, 0, 1) });
     await storage.write(name, Buffer.of());
-    for (const file of formatSidecars(name, origin, undefined)) await storage.write(...file);
+    for (const file of formatSidecars(name, addLineage(origin), undefined)) await storage.write(...file);
   }
-  await expect(createCopyReader(context, openSecretStore(context))(undefined)).rejects.toMatchObject({
+  await expect(
+    createCopyReader(context, { store: openSecretStore(context) })(undefined),
+  ).rejects.toMatchObject({
     code: "backup/not-found",
     message: `${storage.description} has no backups of this cluster. Either they are elsewhere, or its first backup was interrupted`,
   });
 });
 
-it("opens a misdated backup that is named, and no other", async () => {
+it("opens a backup from the future that is named, and no other", async () => {
   const { context, store, addBackup } = await openCheckout();
-  const misdated = await addBackup(100_000, { claims: { "a/photos": 12 } });
+  const future = await addBackup(100_000, { claims: { "a/photos": 12 } });
   await addBackup(1, { claims: { "a/photos": 12 } });
-  await expect(createCopyReader(context, store)(misdated)).rejects.toThrow(`${misdated} is damaged`);
-});
-
-it("warns if a claim's last copy is in a backup that was misdated", async () => {
-  const { context, store, addBackup } = await openCheckout();
-  await addBackup(1, { claims: { "a/photos": 12 } });
-  const name = await addBackup(2, { claims: { "a/photos": 12 } });
-  const storage = openBackupStorage(context);
-  const origin = known((await readBackups(storage, "fort"))[0]?.origin);
-  await storage.write(...formatOrigin(name, { ...origin, isMisdated: true }));
-  const events: object[] = [];
-  await listOwnCopies({ ...context, report: (event) => void events.push(event) }, store, storage);
-  expect(events).toMatchObject([
-    { message: expect.stringContaining(`${name} has the last copy of a/photos`) },
-  ]);
+  await expect(createCopyReader(context, { store })(future)).rejects.toThrow(`${future} is damaged`);
 });

@@ -11,7 +11,10 @@ import { assertClaimsRestored } from "./claim-recovery.ts";
 import { chooseSnapshots, listRestoreEffects } from "./choose-snapshots.ts";
 import type { Candidate } from "../loss/lost-claims.ts";
 import { describeDecisions } from "./returning-claims.ts";
+import { addLineage } from "../../../formats/backup/origin.ts";
+import { readAs } from "../files/origin.ts";
 
+const OWN = addLineage({ cluster: "id", hypervisor: "proxmox:pve" });
 const DAYS = ["2027-01-01", "2027-01-02", "2027-01-03"];
 /** The snapshot of each day is a file with that date. */
 const read = (path: string) =>
@@ -36,7 +39,7 @@ function createCopy(day: string, more: Partial<Copy> = {}): Copy {
     snapshot: sha256(day),
     taken: day,
     backup: day,
-    origin: undefined,
+    origin: OWN,
     repository,
     ...more,
   };
@@ -67,6 +70,7 @@ async function plan(
       ? Promise.reject(copies)
       : Promise.resolve({
           copies,
+          reader: readAs(OWN),
           definitions: [],
           cluster: undefined,
           taken: "",
@@ -144,9 +148,12 @@ it.each([
 );
 
 it("asks before it restores another cluster's data", async () => {
-  const foreign = createCopy("2027-01-03", { foreignOrigin: "a cluster on proxmox:drill" });
+  const foreign = createCopy("2027-01-03", {
+    origin: { ...OWN, lineage: "copy", hypervisor: "proxmox:drill" },
+    foreignOrigin: "a cluster on proxmox:drill",
+  });
   expect((await plan([foreign])).effects.map(isDestructive)).toEqual([true]);
-  const { effects, differences } = await plan([createCopy("2027-01-01"), foreign]);
+  const { effects, differences } = await plan([foreign, createCopy("2027-01-01")]);
   expect(effects).toEqual([expect.objectContaining({ taken: "2027-01-01" })]);
   expect([effects.some(isDestructive), differences]).toEqual([
     false,

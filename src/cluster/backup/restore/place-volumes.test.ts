@@ -1,10 +1,12 @@
 import { expect, test } from "vitest";
 import type { HeldVolume } from "../../../formats/backup/contents.ts";
-import { findFullerCopy, mergeCopies } from "../files/copies.ts";
-import { findLeftBehind } from "../files/retention.ts";
+import { chooseCopy } from "../files/choose-copy.ts";
+import { isDeleted, mergeCopies } from "../files/copies.ts";
+import { readAs } from "../files/origin.ts";
 import type { Disk } from "../../volumes/inventory.ts";
 import type { Area } from "../../../manifests/platform/storage/layout.ts";
 import { placeVolumes, type RestoreTargets } from "./place-volumes.ts";
+import { known } from "../../../spec/known.ts";
 
 const claim = (name: string) => ({ namespace: "shop", name });
 
@@ -78,14 +80,13 @@ function backup(day: number, diskId: string, volumes: HeldVolume[]) {
 }
 
 test.each([
-  ["started empty on a new disk", backup(3, "b", [held("db", "b", 1)]), true],
+  ["started empty on a new disk", backup(3, "b", [held("db", "b", 0)]), true],
   ["is absent from a new disk", backup(3, "b", []), true],
   ["was restored to a new disk", backup(3, "b", [held("db", "b")]), false],
   ["was deleted from its disk", backup(3, "a", []), false],
 ])("whether an older backup is named if the volume %s", (_, newest, isNamed) => {
   const backups = [newest, ...[2, 1].map((day) => backup(day, "a", [held("db", "a")]))];
-  const copies = mergeCopies(backups);
-  const fuller = mergeCopies([newest]).flatMap((chosen) => findFullerCopy(copies, chosen)?.copy ?? []);
-  const named = [...fuller, ...findLeftBehind(copies, newest)].map((copy) => copy.backup);
-  expect(named).toEqual(isNamed ? ["day-2"] : []);
+  const { copy, lost } = known(chooseCopy(mergeCopies(backups), readAs(undefined), { claim: "shop/db" }));
+  const isLeftOut = copy.backup !== newest.name && !isDeleted(copy, [newest]);
+  expect((isLeftOut ? copy : lost)?.backup).toBe(isNamed ? "day-2" : undefined);
 });

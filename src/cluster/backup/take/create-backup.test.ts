@@ -7,6 +7,7 @@ import { openBackupStorage } from "../open-storage.ts";
 import { loadUserIdentity } from "../../secrets/secret-store.ts";
 import { markRestoreProgress, markRestoreStarted } from "../../infrastructure/ledger/unfinished.ts";
 import { openSecrets, previewRetention } from "./create-backup.ts";
+import { writeAs } from "../../../../test/fixtures/backup-history.ts";
 
 it("no backup is taken until an interrupted restore has brought the volumes back", async () => {
   const { run, store } = await openCheckout();
@@ -38,11 +39,11 @@ it.each([
   [{ count: 1 }, [30, 20, 10]],
   [{ days: 15 }, [10]],
 ])("a dry run with %j counts the new backup, and lists those of the days %j", async (retention, days) => {
-  const { context, store, addBackup } = await openCheckout();
+  const { context, addBackup } = await openCheckout();
   await addBackup(5, { origin: { ...OWN_ORIGIN, cluster: "other-id" } });
   const names = new Map<number, string>();
   for (const day of [10, 20, 30]) names.set(day, await addBackup(day, { claims: { "shop/db": 3 } }));
-  const run = { ...context, store, retention, storage: openBackupStorage(context) };
+  const run = { ...context, ...writeAs(OWN_ORIGIN), retention, storage: openBackupStorage(context) };
   expect(await previewRetention(run, () => loadUserIdentity(context))).toEqual(
     days.map((day) => names.get(day)),
   );

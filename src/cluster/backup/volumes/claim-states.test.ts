@@ -1,6 +1,10 @@
 import { expect, it } from "vitest";
 import { describeProtection } from "../../volumes/claim-text.ts";
 import { findClaimState } from "./claim-states.ts";
+import { addLineage } from "../../../formats/backup/origin.ts";
+import { readAs } from "../files/origin.ts";
+import { mergeCopies } from "../files/copies.ts";
+import type { StoredBackup } from "../files/stored-backups.ts";
 
 const claim = "default/photos";
 const buildBackup = (day: number, hypervisor: string, volumes: object) => ({
@@ -8,9 +12,13 @@ const buildBackup = (day: number, hypervisor: string, volumes: object) => ({
   taken: new Date(Date.UTC(2027, 0, day)),
   bytes: 1,
   proof: undefined,
-  origin: { cluster: "12345678", hypervisor, hasVolumes: true },
+  origin: addLineage({ cluster: "12345678", hypervisor, hasVolumes: true }),
   volumes: { held: [], missing: [], disks: [], foreign: [], ...volumes },
-  isFromOtherHosts: hypervisor === "proxmox:old",
+});
+const read = (backups: readonly StoredBackup[]) => ({
+  backups,
+  reader: readAs(backups[0]?.origin),
+  copies: mergeCopies(backups),
 });
 
 it("names both reasons if a moved cluster cannot read a claim that only its former hosts have backed up", () => {
@@ -18,7 +26,7 @@ it("names both reasons if a moved cluster cannot read a claim that only its form
     buildBackup(2, "proxmox:new", { missing: [{ claim, node: "worker", reason: "timeout" }] }),
     buildBackup(1, "proxmox:old", { held: [{ claim, snapshot: "a", bytes: 1, files: 1, node: "worker" }] }),
   ];
-  expect(findClaimState({ claim, choice: "included" }, backups).reason).toBe(
+  expect(findClaimState({ claim, choice: "included" }, read(backups)).reason).toBe(
     "that backup is from another origin, cluster ID 12345678 on proxmox:old; the newest backup could not read it",
   );
 });
@@ -36,11 +44,11 @@ it.each([
       held: [{ ...held, consistency: { pointInTime: false, databases: ["MongoDB"] } }],
     }),
   ];
-  const state = findClaimState({ claim, choice: "included" }, backups);
+  const state = findClaimState({ claim, choice: "included" }, read(backups));
   expect(describeProtection(state, new Date("2027-01-05"))).toBe(
     `backed up 3 days ago, not verified${remark}`,
   );
   expect(state.pointInTime).toBe(consistency?.pointInTime);
   expect(state.inconsistentDatabase !== undefined).toBe(isFinding);
-  expect(findClaimState({ claim, choice: "excluded" }, backups).inconsistentDatabase).toBeUndefined();
+  expect(findClaimState({ claim, choice: "excluded" }, read(backups)).inconsistentDatabase).toBeUndefined();
 });

@@ -18,13 +18,13 @@ it.each([
   onTestFinished(() => rm(folder, { recursive: true }));
   const repository = { storage: createFolderStorage(folder), castle: "fort", key: new Secret("key") };
   await repository.storage.write(`fort.volumes/locks/${"a".repeat(64)}`, Buffer.of());
-  await recordHost({ repository, writer: { cluster: "id", hypervisor: "proxmox:drill" } }, "mover-x7k2p");
+  await recordHost({ repository, writer: "drill" }, "mover-x7k2p");
   const output = `repository is already locked by PID 7 on mover-x7k2p by root (UID 0, GID 0)
 lock was created at 2027-01-04 03:00:00 (${age} ago)
 storage ID aaaaaaaa`;
   const skipped: string[] = [];
   const result = retryLocked(
-    { repository, writer: { cluster: "id", hypervisor: "proxmox:pve" } },
+    { repository, writer: "pve" },
     { hasEnded: async () => true, unlock: async (hosts) => skipped.push(...hosts) },
     () => Promise.reject(resticError(repository, { exitCode: RESTIC_EXIT.locked, output })),
   );
@@ -39,9 +39,9 @@ it.each([
   const folder = await mkdtemp(join(tmpdir(), "castle-locks-"));
   onTestFinished(() => rm(folder, { recursive: true }));
   const repository = { storage: createFolderStorage(folder), castle: "fort", key: new Secret("key") };
-  await recordHost({ repository, writer: { cluster: "id", hypervisor: "proxmox:dead" } }, "running");
+  await recordHost({ repository, writer: "dead" }, "running");
   const [writers, began] = [join(folder, "fort.volumes/writers"), new Date(Date.now() - days * 86_400_000)];
   for (const name of await readdir(writers)) await utimes(join(writers, name), began, began);
-  const writer = { cluster: "id", hypervisor: "proxmox:new" };
+  const writer = "new";
   expect(await readWriters({ repository, writer })).toMatchObject({ isOtherRunning });
 });
