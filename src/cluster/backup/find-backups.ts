@@ -185,8 +185,8 @@ export type BackupListing = (ReadBackups & { readonly place: string }) | { reado
 export interface ListingOptions {
   /** As in `BackupSearch`; without it, there are no `copies`. */
   readonly forClaims?: boolean;
-  /** As the running cluster remembers it. A location that lacks its last backup counts as unreachable. */
-  readonly lineage?: Promise<Lineage | undefined>;
+  /** What the running cluster remembers. A location that lacks its last backup counts as unreachable. */
+  readonly cluster?: Promise<{ readonly lineage?: Lineage | undefined; readonly unreachable?: string }>;
 }
 
 /**
@@ -196,7 +196,7 @@ export interface ListingOptions {
 export async function listWithinTimeout(
   context: CastleContext,
   count = Infinity,
-  { forClaims = count === Infinity, lineage }: ListingOptions = {},
+  { forClaims = count === Infinity, cluster }: ListingOptions = {},
 ): Promise<BackupListing> {
   const { castle, signal } = context;
   const reader = await identifyReader(context);
@@ -204,7 +204,7 @@ export async function listWithinTimeout(
     const storage = cacheReads(openBackupStorage(context, undefined, LOOK_DEADLINE_MS));
     const place = { storage, castle: castle.name };
     const found = await readNewestBackups(place, { reader, count, forClaims });
-    const stale = await findStaleLocation(place, await lineage);
+    const stale = await findStaleLocation(place, (await cluster)?.lineage);
     if (stale !== undefined) return { unreachable: `${stale.message}; ${stale.hint}` };
     warnOfOrigin(context, found, reader);
     const copies = forClaims ? await listCopies(storage, castle.name, found.backups) : [];

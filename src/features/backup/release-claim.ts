@@ -1,7 +1,7 @@
 import { uniqBy } from "es-toolkit";
 import { chooseCopy } from "../../cluster/backup/files/choose-copy.ts";
 import type { StoredCopy } from "../../cluster/backup/files/copies.ts";
-import { isLostIn, nameData } from "../../cluster/backup/files/data-loss.ts";
+import { listLost, nameData, NOT_LOST } from "../../cluster/backup/files/data-loss.ts";
 import type { RetentionPlan } from "../../cluster/backup/files/retention.ts";
 import type { ReadBackups } from "../../cluster/backup/find-backups.ts";
 import { isLab } from "../../formats/backup/origin.ts";
@@ -55,11 +55,12 @@ export function planRelease(
   );
   const deleted = orphans.filter(isReleased);
   // The former hosts' cluster may still need its snapshot, so only this one's report ends.
-  const ended = copies
-    .filter(
-      (copy) => !isOwn(copy) && isReleased(copy) && isLostIn(copy, reader.lineage) && !deleted.includes(copy),
-    )
-    .map((copy) => ({ ...copy, lostAt: undefined, lostIn: undefined, isWiped: undefined }));
+  const end = (copy: StoredCopy): StoredCopy =>
+    copy.origin?.hypervisor === reader.hypervisor
+      ? { ...copy, decision: "released" }
+      : { ...copy, ...NOT_LOST };
+  const lost = claims.flatMap(({ history }) => listLost(history));
+  const ended = lost.filter((copy) => !isOwn(copy) && isReleased(copy) && !deleted.includes(copy)).map(end);
   return {
     released,
     plan: {

@@ -10,6 +10,7 @@ import {
   type Volume,
 } from "../../cluster/backup/volumes/overview.ts";
 import { isExcluded, surveyClaims, type SurveyedClaim } from "../../cluster/backup/volumes/selection.ts";
+import { readClusterLineage } from "../../cluster/backup/lineage/cluster-record.ts";
 import { addStoredAccess } from "../../cluster/backup/location/access.ts";
 import { listWithinTimeout, type ReadBackups } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
@@ -53,14 +54,17 @@ export interface VolumeReport {
  */
 export async function reportVolumes(context: CastleContext): Promise<VolumeReport> {
   const selection = context.castle.backup.volumes;
-  const [{ overview, surveyed, folders }, stored] = await Promise.all([
-    inspectVolumes(context, async ({ api, signal }, read) => ({
-      overview: read,
-      surveyed: await surveyClaims(api, selection, signal),
-      folders: await listHostFolders(api, selection, signal),
-    })),
-    addStoredAccess(context, openSecretStore(context)).then(listWithinTimeout),
-  ]);
+  const inspecting = inspectVolumes(context, async ({ api, signal }, read) => ({
+    overview: read,
+    surveyed: await surveyClaims(api, selection, signal),
+    folders: await listHostFolders(api, selection, signal),
+    lineage: await readClusterLineage(api, signal),
+  }));
+  const list = async () =>
+    listWithinTimeout(await addStoredAccess(context, openSecretStore(context)), Infinity, {
+      cluster: inspecting,
+    });
+  const [{ overview, surveyed, folders }, stored] = await Promise.all([inspecting, list()]);
   const sources = { overview, surveyed, selection, backups: "unreachable" in stored ? undefined : stored };
   const volumes = listVolumes(overview);
   const others = (overview.otherClaims ?? []).map((claim) => buildOtherRow(claim, sources));

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { DAY_MS } from "../../support/units.ts";
 import { heldShape } from "./contents.ts";
+import { parseBackupName } from "./file-name.ts";
 import { addLineage, deriveLineage, storedOriginShape } from "./origin.ts";
 
 /* NAME.kept, next to the backups, has a file for each snapshot that retention treats differently from its backup. */
@@ -54,10 +55,13 @@ function migrate({
 }: z.infer<typeof recordShape> & { readonly shrunkAt?: string | undefined }): StoredCopy {
   const { origin, taken, lostAt, decision, awaitedBy = [] } = record;
   const hypervisor = awaitedBy.map((entry) => entry.split(" on ")[1]).find(Boolean);
+  // A slow clock may have dated the shrinking before the snapshot itself.
+  const since =
+    [shrunkAt ?? taken, parseBackupName(record.backup)?.taken.toISOString() ?? taken].toSorted()[1] ?? taken;
   const claims = awaitedBy.filter((entry) => !entry.includes(" on "));
   return {
     ...record,
-    ...(shrunkAt && { keptUntil: lostAt && decision === "replaced" ? FOREVER : add90Days(shrunkAt) }),
+    ...(shrunkAt && { keptUntil: lostAt && decision === "replaced" ? FOREVER : add90Days(since) }),
     ...(origin && hypervisor && { lostAt: taken, lostIn: deriveLineage({ ...origin, hypervisor }) }),
     awaitedBy: claims.length === 0 ? undefined : claims,
   };

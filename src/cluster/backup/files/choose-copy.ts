@@ -6,7 +6,7 @@ import { describeSize } from "./copies.ts";
 import { findLost, hasLostMost, nameData } from "./data-loss.ts";
 import { describeOrigin, isSelectable, type Reader, sortByOrigin } from "./origin.ts";
 
-export interface WantedClaim {
+export interface WantedClaim extends Pick<StoredCopy, "source"> {
   /** NAMESPACE/CLAIM */
   readonly claim: string;
   /** NAMESPACE/NAME of its CloudNativePG cluster. A base backup also serves a claim that was created after it. */
@@ -54,10 +54,7 @@ export function rankCopies<T extends StoredCopy>(copies: readonly T[]): readonly
 const indexes = new WeakMap<readonly StoredCopy[], ReadonlyMap<string, readonly number[]>>();
 
 /** Indexes the copies once, so that choosing for every claim takes linear time. */
-function listByClaim<T extends StoredCopy>(
-  copies: readonly T[],
-  { claim, database }: WantedClaim,
-): readonly T[] {
+function listByClaim<T extends StoredCopy>(copies: readonly T[], wanted: WantedClaim): readonly T[] {
   const index = memoize(indexes, copies, () => {
     const positions = new Map<string, number[]>();
     for (const [position, copy] of copies.entries())
@@ -65,7 +62,9 @@ function listByClaim<T extends StoredCopy>(
         memoize(positions, name, () => []).push(position);
     return positions;
   });
-  const found = new Set([claim, `database ${database}`].flatMap((name) => index.get(name) ?? []));
+  const found = new Set(
+    [wanted.claim, nameData(wanted), `database ${wanted.database}`].flatMap((name) => index.get(name) ?? []),
+  );
   return [...found].toSorted((one, other) => one - other).flatMap((position) => copies[position] ?? []);
 }
 

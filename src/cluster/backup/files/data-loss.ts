@@ -13,14 +13,20 @@ export const MIN_BYTES = 1024 ** 2;
 const isTiny = ({ files, bytes }: Size) => files < MIN_FILES && bytes < MIN_BYTES;
 
 /** Also compares what lies outside the folders of other volumes: /media/films must not hide that /media has lost its photos. */
-function isBelow(share: number, now: HeldVolume, before: HeldVolume): boolean {
+function isBelow(share: number, now: HeldVolume, before: HeldVolume & Pick<StoredCopy, "lostAt">): boolean {
   const compare = (is: Size, was: Size) =>
     is.bytes < was.bytes * share || (was.files >= MIN_FILES && is.files < was.files * share);
-  const [is, was] = [now.own, before.own];
-  // A folder that another volume has just taken over is no loss.
-  const isComparable =
-    was !== undefined && is?.except.every((folder) => was.except.includes(folder)) === true;
-  return compare(now, before) || (isComparable && (!isTiny(was) || is.bytes === 0) && compare(is, was));
+  const { own: was, lostAt } = before;
+  if (was === undefined) return compare(now, before);
+  // If the other volumes were deleted, their files are still there.
+  const is = now.own ?? {
+    files: now.files - before.files + was.files,
+    bytes: now.bytes - before.bytes + was.bytes,
+  };
+  // A folder that another volume has just taken over is no new loss, and does not end a known one.
+  const hasSameFolders = now.own?.except.every((folder) => was.except.includes(folder)) === true;
+  const isComparable = lostAt !== undefined || (hasSameFolders && (!isTiny(was) || is.bytes === 0));
+  return compare(now, before) || (isComparable && compare(is, was));
 }
 
 /** A tiny volume counts only if it is now empty. */
@@ -52,13 +58,22 @@ export function isWiped(now: HeldVolume, before: HeldVolume): boolean {
  * Returns a key that all copies of the same data share. It is the claim, except that the base backups of shop/pg-1 and
  * shop/pg-2 both get "database shop/pg", because either instance may have been the primary.
  */
-export function nameData({ claim, source }: HeldVolume): string {
+export function nameData({ claim, source }: Pick<HeldVolume, "claim" | "source">): string {
   return source?.method === "base-backup" ? `database ${claim.replace(/-\d+$/, "")}` : claim;
 }
+
+export const NOT_LOST = { lostAt: undefined, lostIn: undefined, isWiped: undefined };
 
 /** Whether a backup of this lineage has found that the claim had lost the copy's data. */
 export function isLostIn({ lostAt, lostIn, origin }: StoredCopy, lineage: string | undefined): boolean {
   return lostAt !== undefined && (lostIn ?? origin?.lineage) === lineage;
+}
+
+/** Up to 0.6.0, new cluster secrets started a lineage, so such a copy counts if the claim's volume has its data from there. */
+function isPredecessor({ origin, disk, snapshot }: StoredCopy, current: StoredCopy): boolean {
+  if (origin?.lineage === current.origin?.lineage) return true;
+  const isEarlier = origin?.counter === undefined && origin?.hypervisor === current.origin?.hypervisor;
+  return isEarlier && (disk === current.disk || snapshot === current.restoredFrom);
 }
 
 /**
@@ -71,7 +86,7 @@ export function listLost<T extends StoredCopy>([current, ...older]: readonly T[]
   return older.filter((copy) => {
     if (copy.decision !== undefined || copy.isMissing === true || nameData(copy) !== nameData(current))
       return false;
-    if (!isLostIn(copy, lineage)) return copy.origin?.lineage === lineage && hasLostMost(current, copy);
+    if (!isLostIn(copy, lineage)) return isPredecessor(copy, current) && hasLostMost(current, copy);
     return copy.isWiped === true || (isTiny(copy) ? hasLostMost : hasShrunk)(current, copy);
   });
 }

@@ -4,15 +4,13 @@ import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
 import { isLab, type Origin } from "../../../formats/backup/origin.ts";
 import { chooseCopy } from "./choose-copy.ts";
 import { type ListedBackup, listCopies, mergeCopies } from "./copies.ts";
-import { findLost, hasLostMost, isLostIn, isWiped, listLost, nameData } from "./data-loss.ts";
+import { findLost, hasLostMost, isLostIn, isWiped, listLost, nameData, NOT_LOST } from "./data-loss.ts";
 import { isMarked, readRecords, removeRecord, writeRecord } from "./kept-copies.ts";
 import { DISTANCE, measureDistance, readAs, type Reader } from "./origin.ts";
 import type { BackupPlace } from "./rotated-secrets.ts";
 import { readBackups } from "./stored-backups.ts";
 
 /* Records in NAME.kept what has happened to a snapshot's data: the claim has lost it, is waiting for it, or has got it back. */
-
-const NOT_LOST = { lostAt: undefined, lostIn: undefined, isWiped: undefined };
 
 /**
  * Compares each volume of a new backup with the claim's earlier copies. Call this before the backup is stored, because

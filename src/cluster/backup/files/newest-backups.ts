@@ -50,8 +50,9 @@ export async function readNewestBackups(place: BackupPlace, search: BackupSearch
   // The search goes by the names. It does not stop at a save, or at a name that 0.6.0 has found to be wrong.
   const isOwn = ({ origin }: StoredBackup) =>
     origin !== undefined &&
-    origin.lineage === (reader.lineage ?? origin.lineage) &&
-    isSelectable(origin, reader) &&
+    (reader.lineage === undefined
+      ? origin.hypervisor === reader.hypervisor
+      : origin.lineage === reader.lineage) &&
     (origin.save ?? origin.taken) === undefined;
   const marked = catalog.backups.filter(({ name }) => catalog.files.has(newestFileName(name)));
   const [newest, ...others] = await Promise.all([

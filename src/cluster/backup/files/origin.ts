@@ -53,7 +53,10 @@ export function sortByOrigin<T extends { readonly origin?: Origin | undefined }>
   backups: readonly T[],
   reader: Reader,
 ): readonly T[] {
-  const measure = ({ origin }: T) => origin && measureDistance(origin, reader);
+  // Without its secrets, a cluster is taken for the last one that has written from its hosts.
+  const { lineage } = backups.find(({ origin }) => origin?.hypervisor === reader.hypervisor)?.origin ?? {};
+  const identified = { ...reader, lineage: reader.lineage ?? lineage };
+  const measure = ({ origin }: T) => origin && measureDistance(origin, identified);
   const nearest = backups.reduce<number>(
     (least, one) => Math.min(least, measure(one) ?? least),
     DISTANCE.other,

@@ -185,13 +185,17 @@ function prepareSelection(backups: readonly StoredBackup[], { retention, now }: 
       if (copy.lostAt !== undefined || beforeLoss.has(copy) || copy.taken < lostAt) return "loss";
       if (copy.awaitedBy !== undefined) return "restore";
       if (copy === current || copy === usable[0]) return "last";
-      return keptUntil > now.toISOString() ? "earlier-release" : inTiers.has(copy) && "tier";
+      return keptUntil > (copies[0]?.taken ?? "") || keptUntil > now.toISOString()
+        ? "earlier-release"
+        : inTiers.has(copy) && "tier";
     };
     // The disks that newer snapshots have read, and the snapshots that were restored to those.
     const later = new Set<string | undefined>();
     const kept = copies.flatMap((copy): readonly KeptCopy[] => {
-      const isSuperseded =
-        copy === copies[0] || later.has(copy.disk) || later.has(copy.snapshot) || restored.has(copy.snapshot);
+      // For other classes, 0.5.0 took `restored` from an annotation that stays when the data is lost.
+      const isRestored =
+        later.has(copy.snapshot) || (copy.source === undefined && restored.has(copy.snapshot));
+      const isSuperseded = copy === copies[0] || later.has(copy.disk) || isRestored;
       if (copy.isMissing !== true) later.add(copy.disk).add(copy.restoredFrom);
       const keptUntil = keepAsBefore(
         copy,

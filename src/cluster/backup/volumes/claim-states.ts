@@ -62,7 +62,7 @@ function judgeCopies(chosen: ChosenCopy<StoredCopy>) {
   const loss = toLossFinding(chosen);
   if (loss !== undefined)
     return {
-      reason: "most of its data was gone at its last backup",
+      reason: `${chosen.lost?.isWiped === true && current.files > 0 ? "its volume was new or wiped" : "most of its data was gone"} at its last backup`,
       finding: { message: loss.message, hint: loss.hint },
     };
   if (current.hasFailed === true) {

@@ -31,12 +31,8 @@ export async function examineClaimedData(context: CastleContext, probes: ClaimPr
   return compare(context, found, await listBackups(context, Promise.resolve(found)));
 }
 
-function listBackups(context: CastleContext, examining: Promise<FoundClaims>): Promise<BackupListing> {
-  const lineage = examining.then(
-    (found) => ("unreachable" in found ? undefined : found.lineage),
-    () => undefined,
-  );
-  return listWithinTimeout(context, DETAILED_BACKUPS, { forClaims: true, lineage });
+function listBackups(context: CastleContext, cluster: Promise<FoundClaims>): Promise<BackupListing> {
+  return listWithinTimeout(context, DETAILED_BACKUPS, { forClaims: true, cluster });
 }
 
 function compare({ castle, now }: CastleContext, found: FoundClaims, listing: BackupListing): ExaminedData {
