@@ -2,11 +2,11 @@ import { resolve } from "node:path";
 import { groupBy } from "es-toolkit";
 import { listClaims, type BackupClaim } from "../../cluster/backup/files/claims.ts";
 import { type DataLoss, listLosses } from "../../cluster/backup/files/choose-copy.ts";
-import { listCopies, type StoredCopy } from "../../cluster/backup/files/copies.ts";
+import { readLocation, type StoredCopy } from "../../cluster/backup/files/copies.ts";
 import { parseBackupName } from "../../formats/backup/file-name.ts";
 import { readAs } from "../../cluster/backup/files/origin.ts";
 import { type KeptCopy, planRetention } from "../../cluster/backup/files/retention.ts";
-import { readBackups, type StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
+import type { StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
 import { openBackupStorage, openStorageAt } from "../../cluster/backup/open-storage.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
 import { loadCastle } from "../../cluster/config/spec-file.ts";
@@ -37,8 +37,7 @@ export async function listBackups(
   from: string | undefined,
 ): Promise<BackupList> {
   const { castle, storage } = await openListing(context, file, from);
-  const stored = await readBackups(storage, castle);
-  const copies = await listCopies(storage, castle, stored);
+  const { backups: stored, copies } = await readLocation({ storage, castle });
   const lineages = new Set([...stored, ...copies].flatMap(({ origin }) => origin?.lineage ?? []));
   const kept = [...lineages].flatMap(
     (lineage) => planRetention(stored, { lineage, retention: {}, now: context.now() }, copies).kept,

@@ -2,10 +2,9 @@ import { groupBy } from "es-toolkit";
 import { listConsistencyNotes } from "../../cluster/backup/files/consistency.ts";
 import type { BackupVolumes, HeldVolume } from "../../formats/backup/contents.ts";
 import { chooseCopy, describeLoss, listUpTo } from "../../cluster/backup/files/choose-copy.ts";
-import { isDeleted, listCopies } from "../../cluster/backup/files/copies.ts";
+import { isDeleted, readLocation } from "../../cluster/backup/files/copies.ts";
 import { readAs } from "../../cluster/backup/files/origin.ts";
 import { readOrigin } from "../../formats/backup/origin.ts";
-import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
 import type { BackupLocation } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
@@ -107,9 +106,9 @@ async function warnOfOtherCopies(
 ): Promise<void> {
   const warn = (message: string, hint: string) => context.report({ type: "warning", message, hint });
   const { taken, volumes } = contents.manifest;
-  const backups = await readBackups(storage, context.castle.name);
-  const origin = backups.find((one) => one.name === name)?.origin ?? readOrigin(contents);
-  const all = await listCopies(storage, context.castle.name, backups);
+  const { backups, copies: all } = await readLocation({ storage, castle: context.castle.name });
+  const own = backups.filter((one) => one.name === name);
+  const origin = own[0]?.origin ?? readOrigin(contents);
   for (const replaced of all.filter((one) => one.backup === name && one.decision === "replaced")) {
     const { copy = replaced } = chooseCopy(all, readAs(origin), replaced) ?? {};
     const hint = `to get that one again: castle volumes restore ${copy.claim} --from ${copy.backup}`;
@@ -131,14 +130,7 @@ async function warnOfOtherCopies(
   const others = copies.filter((one) => one.origin?.lineage === origin.lineage && !covered.has(one.claim));
   for (const claim of new Set(others.map((one) => one.claim))) {
     const copy = choose(claim)?.copy;
-    if (
-      copy !== undefined &&
-      copy.decision !== "released" &&
-      !isDeleted(
-        copy,
-        backups.filter((one) => one.name === name),
-      )
-    )
+    if (copy !== undefined && copy.decision !== "released" && !isDeleted(copy, own))
       warn(
         `This backup lacks ${claim}, which the backup of ${copy.taken} has`,
         `castle volumes restore ${claim} --from ${copy.backup}`,

@@ -6,9 +6,21 @@ import type { Origin } from "../../../formats/backup/origin.ts";
 import { repositoryFolder } from "../../../formats/backup/repository.ts";
 import { formatBytes } from "../../../support/format.ts";
 import { readRecords } from "./kept-copies.ts";
-import { isReplaced, readFileless, type StoredBackup } from "./stored-backups.ts";
+import { isReplaced, readBackups, readFileless, type StoredBackup } from "./stored-backups.ts";
+import type { BackupPlace } from "./rotated-secrets.ts";
 
 export type { StoredCopy };
+
+export interface LocationContents {
+  readonly backups: readonly StoredBackup[];
+  readonly copies: readonly StoredCopy[];
+}
+
+/** All backups and snapshots of a location, whoever has written them. Newest first. */
+export async function readLocation({ storage, castle }: BackupPlace): Promise<LocationContents> {
+  const backups = await readBackups(storage, castle);
+  return { backups, copies: await listCopies(storage, castle, backups) };
+}
 
 /** The snapshots of these backups, and all that are kept apart from theirs. Newest first. */
 export async function listCopies(

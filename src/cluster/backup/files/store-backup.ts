@@ -16,13 +16,13 @@ import {
 } from "./apply-retention.ts";
 import { type BackupDraft, sealBackup } from "./archive.ts";
 import { type DataLoss, listLosses } from "./choose-copy.ts";
-import { listCopies } from "./copies.ts";
+import { readLocation } from "./copies.ts";
 import { readRecords } from "./kept-copies.ts";
 import { markLosses } from "./mark-copies.ts";
 import { markNewest } from "./newest-backups.ts";
 import { readAs, toOrigin } from "./origin.ts";
 import { planRetention } from "./retention.ts";
-import { openCatalog, readBackups, readFileless, readOrigins, storeVerified } from "./stored-backups.ts";
+import { openCatalog, readFileless, readOrigins, storeVerified } from "./stored-backups.ts";
 
 export interface StoreRun extends Omit<RetentionRun, "castle"> {
   /** The age recipients that the file is encrypted for, separated by spaces. */
@@ -69,7 +69,7 @@ export async function storeBackup(run: StoreRun, backup: NewBackup): Promise<Wri
   };
   const isReplaced = volumes?.save?.isReplaced === true;
   if (volumes !== undefined && volumes.held.length > 0 && !isReplaced) {
-    const copies = await listCopies(storage, castle, await readBackups(storage, castle));
+    const { copies } = await readLocation(place);
     await markLosses(place, { name, taken: new Date(taken), origin, volumes }, copies);
   }
   let fileKey: Secret | undefined;
@@ -90,8 +90,7 @@ export async function storeBackup(run: StoreRun, backup: NewBackup): Promise<Wri
 
 async function expireBackups(run: RetentionRun, origin: Origin, { name, inspect }: NewBackup) {
   const { report, storage, castle, retention } = run;
-  const backups = await readBackups(storage, castle);
-  const copies = await listCopies(storage, castle, backups);
+  const { backups, copies } = await readLocation(run);
   const losses = listLosses(copies, readAs(origin), name);
   for (const { message, hint } of losses) report({ type: "warning", message, hint });
   const planned = planRetention(backups, { lineage: origin.lineage, retention, now: run.now() }, copies);

@@ -2,7 +2,7 @@ import { posix } from "node:path";
 import { listUpTo } from "../files/choose-copy.ts";
 import { completeBackups } from "../files/complete-backups.ts";
 import type { BackupContents } from "../../../formats/backup/contents.ts";
-import { authenticate, listCopies } from "../files/copies.ts";
+import { authenticate, listCopies, readLocation } from "../files/copies.ts";
 import { endWaiting, markRestored } from "../files/mark-copies.ts";
 import { selectBackups } from "../files/newest-backups.ts";
 import { describeForeign, isSelectable, readAs, type Reader } from "../files/origin.ts";
@@ -188,23 +188,20 @@ async function readCopies(
 async function openCopies(
   context: CastleContext,
   store: SecretStore,
-  {
-    storage,
-    name,
-    newest = name,
-    isNamed,
-  }: BackupLocation & { newest: string | undefined; isNamed: boolean },
+  wanted: BackupLocation & { newest: string | undefined; isNamed: boolean },
   listed: ReadBackups,
 ): Promise<Copies | undefined> {
+  const { storage, name, newest = name, isNamed } = wanted;
+  const { backups, copies: all } = isNamed
+    ? await readLocation({ storage, castle: context.castle.name })
+    : listed;
   // Retention deletes the file of a backup, but may keep some of its snapshots. The newest backup has their key.
-  const stored = isNamed ? await readBackups(storage, context.castle.name) : listed.backups;
-  const all = isNamed ? await listCopies(storage, context.castle.name, stored) : listed.copies;
   const kept = all.find((copy) => copy.backup === name);
-  const isDeleted = kept !== undefined && stored.every((one) => one.name !== name);
+  const isDeleted = kept !== undefined && backups.every((one) => one.name !== name);
   const contents = await decryptBackup(context, { storage, name: isDeleted ? newest : name });
   const { claims } = contents.manifest;
   const { taken } = isDeleted ? kept : contents.manifest;
-  const origin = kept?.origin ?? stored.find((one) => one.name === name)?.origin ?? readOrigin(contents);
+  const origin = kept?.origin ?? backups.find((one) => one.name === name)?.origin ?? readOrigin(contents);
   const reader = isNamed ? readAs(origin) : listed.reader;
   const authentic = isDeleted ? all : authenticate(all, { name, origin }, contents);
   const copies = isNamed ? listUpTo(authentic, { name, origin, taken }) : authentic;

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { chooseCopy, describeLoss, listUpTo } from "../../../cluster/backup/files/choose-copy.ts";
-import { authenticate, listCopies } from "../../../cluster/backup/files/copies.ts";
+import { authenticate, readLocation } from "../../../cluster/backup/files/copies.ts";
 import { isSelectable, readAs } from "../../../cluster/backup/files/origin.ts";
 import { known } from "../../../spec/known.ts";
 import { readOrigin } from "../../../formats/backup/origin.ts";
@@ -42,13 +42,9 @@ export async function openClaim(
   const location = (await findBackupFile(context, backup)) ?? (await findStored(context, backup, options));
   const { storage, name } = location;
   const contents = await decryptBackup(context, location);
-  const stored = await readBackups(storage, contents.manifest.castle);
-  const origin = stored.find((one) => one.name === name)?.origin ?? readOrigin(contents);
-  const all = authenticate(
-    await listCopies(storage, contents.manifest.castle, stored),
-    { name, origin },
-    contents,
-  );
+  const stored = await readLocation({ storage, castle: contents.manifest.castle });
+  const origin = stored.backups.find((one) => one.name === name)?.origin ?? readOrigin(contents);
+  const all = authenticate(stored.copies, { name, origin }, contents);
   const wanted = backup.endsWith(name) ? name : backup;
   const named = all.filter((one) => one.backup === wanted);
   if (backup !== "newest" && wanted !== name && named.length === 0)
