@@ -3,14 +3,12 @@ import { listCopies, type StoredCopy } from "./files/copies.ts";
 import type { BackupsExamination } from "./files/examination.ts";
 import { type NewestBackups, readNewestBackups } from "./files/newest-backups.ts";
 import { isOld } from "./files/restorable.ts";
-import { openStoredBackup } from "./files/rotated-secrets.ts";
+import { type BackupLocation, openStoredBackup } from "./files/rotated-secrets.ts";
 import { cacheReads } from "../../clients/storage/listed-files.ts";
-import type { BackupStorage } from "../../clients/storage/storage.ts";
 import { findLastDrill, type StoredBackup } from "./files/stored-backups.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { exists } from "../../support/exists.ts";
-import type { Secret } from "../../support/secret.ts";
 import { quoteForShell } from "../../support/quote.ts";
 import { assertAccepted, locateFolder } from "./location/folder.ts";
 import type { CastleContext, HostContext } from "../context/context.ts";
@@ -25,13 +23,7 @@ import type { ClaimState } from "../volumes/documents.ts";
 import { LOOK_DEADLINE_MS, openBackupStorage, openStorageAt } from "./open-storage.ts";
 import type { BackupContents } from "../../formats/backup/contents.ts";
 
-export interface BackupLocation {
-  readonly storage: BackupStorage;
-  /** The file's name there. */
-  readonly name: string;
-  /** Opens this one file without an identity. Only the command that has written the file has it. */
-  readonly fileKey?: Secret | undefined;
-}
+export type { BackupLocation };
 
 export interface FoundBackup extends BackupLocation {
   /** An argument for `castle restore` that means the same backup later, from any folder. */

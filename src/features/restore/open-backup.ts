@@ -6,7 +6,6 @@ import { parseBackupName } from "../../formats/backup/file-name.ts";
 import { describeOrigin } from "../../cluster/backup/files/origin.ts";
 import { nameHypervisor, nameProxmox, readOrigin } from "../../formats/backup/origin.ts";
 import { readBackups, type StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
-import { openStoredBackup } from "../../cluster/backup/files/rotated-secrets.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { readSopsKeys } from "../../clients/secrets/own-keys.ts";
 import { editVersions } from "../../spec/edit/versions-edit.ts";
@@ -15,14 +14,13 @@ import { listFileBytes } from "../../spec/values.ts";
 import { exists } from "../../support/exists.ts";
 import { quoteForShell } from "../../support/quote.ts";
 import {
+  decryptBackup,
   findBackup,
   findBackupFile,
-  readBackup,
   type FoundBackup,
 } from "../../cluster/backup/find-backups.ts";
 import { openStorageAt } from "../../cluster/backup/open-storage.ts";
 import type { HostContext, SpecFile, CastleContext } from "../../cluster/context/context.ts";
-import { loadUserIdentity } from "../../cluster/secrets/secret-store.ts";
 import { parseSpecFile, readBareSpec, readSpecText } from "../../cluster/config/spec-file.ts";
 import { fetchSecrets } from "../../cluster/secrets/current-secrets.ts";
 import type { VolumeBytes } from "../../spec/edit/other-hardware.ts";
@@ -68,12 +66,7 @@ export async function openRestore(
     (await findBackupFile(context, backup)) ??
     (usesSpec || from === undefined ? undefined : await findWithoutSpec(context, backup, from)) ??
     (await findBackup({ ...context, ...(await readBareSpec(context, file, NO_SPEC_HINT)) }, backup, from));
-  const { name } = location;
-  const contents = await openStoredBackup(
-    location,
-    await readBackup(location),
-    await loadUserIdentity(context, name),
-  );
+  const contents = await decryptBackup(context, location);
   const text = hasSpec ? await readSpecText(context, file) : contents.spec;
   const keys = await readSopsKeys({ get: (secret) => Promise.resolve(contents.secrets.get(secret)) });
   const saved = { ...contents, read: (one: string) => contents.files.get(one), keys };

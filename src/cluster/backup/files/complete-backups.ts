@@ -1,6 +1,5 @@
-import { ignoreFailure } from "../../../support/errors/failure.ts";
 import type { Secret } from "../../../support/secret.ts";
-import { openStoredBackup } from "./rotated-secrets.ts";
+import { tryOpenBackup } from "./rotated-secrets.ts";
 import { readOrigin } from "../../../formats/backup/origin.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { formatSidecars } from "../../../formats/backup/sidecars.ts";
@@ -18,10 +17,9 @@ export async function completeBackups(
 ): Promise<readonly StoredBackup[]> {
   const completed: StoredBackup[] = [];
   for (const backup of backups) {
-    const sealed = isDescribed(backup) ? undefined : await storage.read(backup.name);
-    const contents =
-      sealed &&
-      (await openStoredBackup({ storage, name: backup.name }, sealed, identity).catch(ignoreFailure));
+    const contents = isDescribed(backup)
+      ? undefined
+      : await tryOpenBackup({ storage, name: backup.name }, identity);
     if (contents === undefined) {
       completed.push(backup);
       continue;

@@ -3,7 +3,7 @@ import { ignoreFailure } from "../../../support/errors/failure.ts";
 import type { Secret } from "../../../support/secret.ts";
 import { originFileName, parseBackupName, volumesFileName } from "../../../formats/backup/file-name.ts";
 import { keptFolder } from "../../../formats/backup/kept-copy.ts";
-import { type BackupPlace, openStoredBackup } from "./rotated-secrets.ts";
+import { type BackupPlace, tryOpenBackup } from "./rotated-secrets.ts";
 import { readListed } from "../../../clients/storage/listed-files.ts";
 import { repositoryFolder } from "../../../formats/backup/repository.ts";
 import { PARALLEL_READS } from "./stored-backups.ts";
@@ -53,11 +53,7 @@ export async function listOfRenamed(
     async ({ name, bytes }) => {
       const file = `${keptFolder(castle)}/${name}.${bytes}.txt`;
       const saved = await storage.read(file);
-      const sealed = identity && (await storage.read(name));
-      const contents =
-        identity &&
-        sealed &&
-        (await openStoredBackup({ storage, name }, sealed, identity).catch(ignoreFailure));
+      const contents = identity && (await tryOpenBackup({ storage, name }, identity));
       if (contents === undefined && saved !== undefined) return findIds(saved);
       const ids =
         contents === undefined

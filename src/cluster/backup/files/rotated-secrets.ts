@@ -22,6 +22,14 @@ export interface BackupPlace {
   readonly castle: string;
 }
 
+export interface BackupLocation {
+  readonly storage: BackupStorage;
+  /** The file's name there. */
+  readonly name: string;
+  /** Opens this one file without an identity. Only the command that has written the file has it. */
+  readonly fileKey?: Secret | undefined;
+}
+
 /** @param recipient one or more, separated by spaces */
 export async function writeRotationRecord(
   { storage, castle }: BackupPlace,
@@ -82,11 +90,7 @@ export async function readRotatedVolumesKey(
  * @throws CastleError backup/damaged, backup/key, backup/place
  */
 export async function openStoredBackup(
-  {
-    storage,
-    name,
-    fileKey,
-  }: { readonly storage: BackupStorage; readonly name: string; readonly fileKey?: Secret | undefined },
+  { storage, name, fileKey }: BackupLocation,
   sealed: Uint8Array,
   identity: Secret,
 ): Promise<BackupContents> {
@@ -116,4 +120,13 @@ export async function openStoredBackup(
   const corrected = (await readCorrectedDate(storage, name).catch(ignoreFailure)) ?? taken;
   const manifest = { ...contents.manifest, taken: corrected < taken ? corrected : taken };
   return { ...contents, manifest, secrets };
+}
+
+/** As `openStoredBackup`; undefined if the file is gone, or this identity cannot open it. */
+export async function tryOpenBackup(
+  file: BackupLocation,
+  identity: Secret,
+): Promise<BackupContents | undefined> {
+  const sealed = await file.storage.read(file.name);
+  return sealed && openStoredBackup(file, sealed, identity).catch(ignoreFailure);
 }

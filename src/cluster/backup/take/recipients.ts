@@ -1,11 +1,10 @@
-import { openStoredBackup } from "../files/rotated-secrets.ts";
+import { tryOpenBackup } from "../files/rotated-secrets.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { readBackups } from "../files/stored-backups.ts";
-import { readBackup } from "../find-backups.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { isIdentityNew, loadUserIdentity } from "../../secrets/secret-store.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
+import { isFailure } from "../../../support/errors/failure.ts";
 import { assertCurrentIdentity, listFormerRecipients, listRecorded } from "./protection.ts";
 import { deriveRecipient, findKeysFor } from "../../../clients/secrets/age.ts";
 import { formatRecipients } from "../../../clients/secrets/recipients.ts";
@@ -57,11 +56,8 @@ async function assertOwnsBackups(context: CastleContext, storage: BackupStorage)
   const backups = await readBackups(storage, castle.name, 0);
   if (backups.length === 0 && isIdentityLasting(context)) return;
   const identity = await loadUserIdentity(context);
-  for (const { name } of isIdentityNew(context) ? [] : backups) {
-    const sealed = await readBackup({ storage, name });
-    if ((await openStoredBackup({ storage, name }, sealed, identity).catch(ignoreFailure)) !== undefined)
-      return;
-  }
+  for (const { name } of isIdentityNew(context) ? [] : backups)
+    if ((await tryOpenBackup({ storage, name }, identity)) !== undefined) return;
   throw new CastleError("secrets/identity", {
     message: `Cluster ${castle.name} has no recorded recipient for its backups, and this computer's age identity ${backups.length === 0 ? "may not outlast this job" : "opens none of them"}`,
     hint: "run castle backup once on the computer whose identity you keep safe, or set CASTLE_AGE_IDENTITY to that identity",

@@ -1,10 +1,9 @@
 import { randomBytes } from "node:crypto";
-import { type BackupPlace, openStoredBackup, readRotatedVolumesKey } from "../files/rotated-secrets.ts";
+import { type BackupPlace, readRotatedVolumesKey, tryOpenBackup } from "../files/rotated-secrets.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { assertNoEndpointPath } from "../../../clients/storage/s3/s3.ts";
 import { readBackups } from "../files/stored-backups.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { addFormerKeys, includesKey, readFormerKeys } from "../../../clients/secrets/former-keys.ts";
 import type { SecretStore } from "../../../clients/secrets/store.ts";
 import { Secret } from "../../../support/secret.ts";
@@ -97,9 +96,7 @@ export async function readKeyFiles(place: BackupPlace): Promise<readonly KeyFile
 async function recoverKey(place: BackupPlace, identity: Secret): Promise<Secret> {
   const { storage, castle } = place;
   for (const { name, volumes } of await readBackups(storage, castle)) {
-    const sealed = volumes?.held[0] && (await storage.read(name));
-    const contents =
-      sealed && (await openStoredBackup({ storage, name }, sealed, identity).catch(ignoreFailure));
+    const contents = volumes?.held[0] && (await tryOpenBackup({ storage, name }, identity));
     const key = contents?.secrets.get("volumes-key");
     if (key !== undefined) return key;
   }
