@@ -1,7 +1,6 @@
 import { basename, dirname, resolve } from "node:path";
-import { listCopies, type StoredCopy } from "./files/copies.ts";
 import type { BackupsExamination } from "./files/examination.ts";
-import { type NewestBackups, readNewestBackups } from "./files/newest-backups.ts";
+import { type ReadBackups, readNewestBackups } from "./files/newest-backups.ts";
 import { isOld } from "./files/restorable.ts";
 import { type BackupLocation, openStoredBackup } from "./files/rotated-secrets.ts";
 import { cacheReads } from "../../clients/storage/listed-files.ts";
@@ -23,7 +22,7 @@ import type { ClaimState } from "../volumes/documents.ts";
 import { LOOK_DEADLINE_MS, openBackupStorage, openStorageAt } from "./open-storage.ts";
 import type { BackupContents } from "../../formats/backup/contents.ts";
 
-export type { BackupLocation };
+export type { BackupLocation, ReadBackups };
 
 export interface FoundBackup extends BackupLocation {
   /** An argument for `castle restore` that means the same backup later, from any folder. */
@@ -71,7 +70,7 @@ export async function findBackup(
   if (backup !== "newest") return found(backup);
   const reader = await identifyReader(context);
   const listed = await readNewestBackups({ storage, castle: castle.name }, { reader, count: 0 });
-  warnOfOrigin(context, listed, reader);
+  warnOfOrigin(context, listed);
   const { backups } = listed;
   const newest = backups.find(({ origin }) => !prefersWhole || origin?.save === undefined) ?? backups[0];
   if (newest !== undefined) return found(newest.name);
@@ -82,11 +81,7 @@ export async function findBackup(
 }
 
 /** Warns if the reader passes over a newer backup, or has none of its own. */
-function warnOfOrigin(
-  { report }: CastleContext,
-  { backups: [chosen], latest }: NewestBackups,
-  reader: Reader,
-): void {
+function warnOfOrigin({ report }: CastleContext, { backups: [chosen], latest, reader }: ReadBackups): void {
   if (latest?.origin !== undefined && latest.name !== chosen?.name) {
     const message = `${latest.name} is the newest backup, but is passed over: it is from another origin, ${describeOrigin(latest.origin)}`;
     report({ type: "warning", message, hint: "to use it, specify its name" });
@@ -167,11 +162,6 @@ export async function findNewestBackup(context: CastleContext): Promise<string |
   return isOld(newest.taken, context.now()) ? `${newest.name} --allow-old` : newest.name;
 }
 
-export interface ReadBackups extends NewestBackups {
-  readonly reader: Reader;
-  readonly copies: readonly StoredCopy[];
-}
-
 export type BackupListing = (ReadBackups & { readonly place: string }) | { readonly unreachable: string };
 
 export interface ListingOptions {
@@ -198,9 +188,8 @@ export async function listWithinTimeout(
     const found = await readNewestBackups(place, { reader, count, forClaims });
     const stale = await findStaleLocation(place, (await cluster)?.lineage);
     if (stale !== undefined) return { unreachable: `${stale.message}; ${stale.hint}` };
-    warnOfOrigin(context, found, reader);
-    const copies = forClaims ? await listCopies(storage, castle.name, found.backups) : [];
-    return { ...found, reader, place: storage.description, copies };
+    warnOfOrigin(context, found);
+    return { ...found, place: storage.description };
   } catch (error) {
     if (error instanceof CastleError && !signal.aborted) return { unreachable: error.message };
     throw error;

@@ -1,7 +1,9 @@
-import { listCopies } from "../../cluster/backup/files/copies.ts";
-import { mayBeUnread, readNewestBackups } from "../../cluster/backup/files/newest-backups.ts";
+import {
+  mayBeUnread,
+  type ReadBackups,
+  readNewestBackups,
+} from "../../cluster/backup/files/newest-backups.ts";
 import type { Reader } from "../../cluster/backup/files/origin.ts";
-import type { ReadBackups } from "../../cluster/backup/find-backups.ts";
 import type { BackupPlace } from "../../cluster/backup/files/rotated-secrets.ts";
 import { cacheReads } from "../../clients/storage/listed-files.ts";
 import { matchesPattern } from "../../support/pattern.ts";
@@ -20,15 +22,12 @@ const [FIRST_COUNT, GROWTH] = [3, 4];
 
 /** Reads from the newest backup until it has a copy of each claim that matches a pattern, or knows that there is none. */
 export async function searchBackups(
-  { storage: uncached, castle }: BackupPlace,
+  { storage, castle }: BackupPlace,
   reader: Reader,
   wanted: ClaimSearch,
 ): Promise<ReadBackups> {
-  const storage = cacheReads(uncached);
-  const read = async (count: number): Promise<ReadBackups> => {
-    const found = await readNewestBackups({ storage, castle }, { reader, count, forClaims: true });
-    return { ...found, reader, copies: await listCopies(storage, castle, found.backups) };
-  };
+  const place = { storage: cacheReads(storage), castle };
+  const read = (count: number) => readNewestBackups(place, { reader, count, forClaims: true });
   let found = await read(FIRST_COUNT);
   for (let count = FIRST_COUNT * GROWTH; !(await isAnswered(found, wanted)); count *= GROWTH) {
     const more = await read(count).catch(wanted.warn);
@@ -47,5 +46,5 @@ async function isAnswered(found: ReadBackups, { patterns, bound }: ClaimSearch):
   if (patterns.some((pattern) => !pattern.includes("*") && !saved.has(pattern))) return false;
   return ((await bound) ?? [])
     .filter(({ claim }) => patterns.some((pattern) => matchesPattern(claim, pattern)))
-    .every((one) => saved.has(one.claim) || !mayBeUnread(found, one));
+    .every((one) => saved.has(one.claim) || !mayBeUnread(found, one.request.metadata.creationTimestamp));
 }

@@ -156,7 +156,9 @@ function findState(subject: Subject, found: LiveCluster["backups"]): ClaimState 
   // Without the backups, the selection is unknown too.
   if (found === undefined) return findClaimState({ claim: subject.claim, choice: "included" }, undefined);
   const state = findClaimState(subject, found);
-  return state.protection === "selected" && state.backup === undefined && mayBeUnread(found, subject)
+  return state.protection === "selected" &&
+    state.backup === undefined &&
+    mayBeUnread(found, subject.request?.metadata.creationTimestamp)
     ? { ...state, protection: "unknown", reason: "the older backups could not be read" }
     : state;
 }

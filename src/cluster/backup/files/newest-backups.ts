@@ -12,16 +12,19 @@ import {
   PARALLEL_READS,
   type StoredBackup,
 } from "./stored-backups.ts";
+import { listCopies, type StoredCopy } from "./copies.ts";
 
 export interface BackupSearch {
   readonly reader: Reader;
   /** How many backups get their `volumes`. */
   readonly count: number;
-  /** Also reads the newest verified backup. */
+  /** Also reads the newest verified backup, and the `copies`. */
   readonly forClaims?: boolean;
 }
 
-export interface NewestBackups {
+export interface ReadBackups {
+  readonly reader: Reader;
+  readonly copies: readonly StoredCopy[];
   /** Older ones may be left out, or lack their `volumes` and `proof`. */
   readonly backups: readonly StoredBackup[];
   /** The newest of all that were read, even if the reader does not choose it. */
@@ -44,7 +47,7 @@ export function selectBackups(backups: readonly StoredBackup[], reader: Reader):
  * the origin of every backup. The result is from `selectBackups`.
  * @param place with `forClaims`, its storage should come from `cacheReads`
  */
-export async function readNewestBackups(place: BackupPlace, search: BackupSearch): Promise<NewestBackups> {
+export async function readNewestBackups(place: BackupPlace, search: BackupSearch): Promise<ReadBackups> {
   const { reader, count, forClaims = false } = search;
   const catalog = await openCatalog(place.storage, place.castle);
   // The search goes by the names. It does not stop at a save, or at a name that 0.6.0 has found to be wrong.
@@ -75,7 +78,8 @@ export async function readNewestBackups(place: BackupPlace, search: BackupSearch
   );
   const isComplete = newest.length === catalog.backups.length && backups.length <= detailed;
   const unreadBefore = isComplete ? undefined : (backups.slice(0, detailed).at(-1)?.taken ?? new Date());
-  return { backups, latest: read.find((one) => !isReplaced(one)), unreadBefore };
+  const copies = forClaims ? await listCopies(place.storage, place.castle, backups) : [];
+  return { reader, backups, copies, latest: read.find((one) => !isReplaced(one)), unreadBefore };
 }
 
 /**
@@ -96,14 +100,9 @@ export async function markNewest(
   }
 }
 
-/** Whether a backup that was not read may have this claim. */
-export function mayBeUnread(
-  { unreadBefore }: Pick<NewestBackups, "unreadBefore">,
-  {
-    request,
-  }: { readonly request?: { readonly metadata: { readonly creationTimestamp?: string | undefined } } },
-): boolean {
-  return unreadBefore !== undefined && new Date(request?.metadata.creationTimestamp ?? 0) < unreadBefore;
+/** Whether a backup that was not read may have a claim that was created at this time. */
+export function mayBeUnread({ unreadBefore }: ReadBackups, created: string | undefined): boolean {
+  return unreadBefore !== undefined && new Date(created ?? 0) < unreadBefore;
 }
 
 /** The verified backups back to the reader's own newest one, and older ones that were verified after it. */
