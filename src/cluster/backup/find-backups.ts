@@ -19,7 +19,7 @@ import type { Lineage } from "../../formats/backup/lineage.ts";
 import { readReader } from "./lineage/lineage.ts";
 import { findStaleLocation } from "./lineage/stale-location.ts";
 import type { ClaimState } from "../volumes/documents.ts";
-import { LOOK_DEADLINE_MS, openBackupStorage, openStorageAt } from "./open-storage.ts";
+import { LOOK_DEADLINE_MS, openBackupStorage, openStorageAt, withStoredAccess } from "./open-storage.ts";
 import type { BackupContents } from "../../formats/backup/contents.ts";
 
 export type { BackupLocation, ReadBackups };
@@ -183,7 +183,9 @@ export async function listWithinTimeout(
   const { castle, signal } = context;
   const reader = await identifyReader(context);
   try {
-    const storage = cacheReads(openBackupStorage(context, undefined, LOOK_DEADLINE_MS));
+    const storage = cacheReads(
+      openBackupStorage(await withStoredAccess(context), undefined, LOOK_DEADLINE_MS),
+    );
     const place = { storage, castle: castle.name };
     const found = await readNewestBackups(place, { reader, count, forClaims });
     const stale = await findStaleLocation(place, (await cluster)?.lineage);

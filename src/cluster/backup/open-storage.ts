@@ -5,6 +5,7 @@ import { ignoreFailure } from "../../support/errors/failure.ts";
 import type { CastleContext, HostContext } from "../context/context.ts";
 import { loadUserIdentity, openSecretStore } from "../secrets/secret-store.ts";
 import { type LocationOptions, openLocation, openPlace } from "./location/open-location.ts";
+import { addStoredAccess } from "./location/access.ts";
 
 /** Milliseconds for each request of a command that only looks, and must not take long. */
 export const LOOK_DEADLINE_MS = 4_000;
@@ -16,6 +17,11 @@ export const LOOK_DEADLINE_MS = 4_000;
  */
 export function openBackupStorage(context: CastleContext, place?: string, deadline?: number): BackupStorage {
   return openLocation(context, place, withStoredKeys(context, deadline));
+}
+
+/** As `addStoredAccess`, with the store that the command uses. */
+export function withStoredAccess(context: CastleContext): Promise<CastleContext> {
+  return addStoredAccess(context, context.urgentStore ?? openSecretStore(context));
 }
 
 /** As `openBackupStorage`, for a command that may have no spec. @throws CastleError backup/place */

@@ -1,11 +1,11 @@
 import { completeBackups } from "../../cluster/backup/files/complete-backups.ts";
 import { formatOrigin } from "../../formats/backup/sidecars.ts";
 import { readBackups, storeVerified } from "../../cluster/backup/files/stored-backups.ts";
-import { addStoredAccess } from "../../cluster/backup/location/access.ts";
 import { type BackupLocation, findBackup } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { loadUserIdentity, openSecretStore } from "../../cluster/secrets/secret-store.ts";
+import { loadUserIdentity } from "../../cluster/secrets/secret-store.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { withStoredAccess } from "../../cluster/backup/open-storage.ts";
 
 /**
  * Pins a backup, so that it never expires, or unpins it.
@@ -17,7 +17,7 @@ export async function setPinned(
   { from, isPinned }: { readonly from: string | undefined; readonly isPinned: boolean },
 ): Promise<BackupLocation> {
   const castle = context.castle.name;
-  const withAccess = from === undefined ? await addStoredAccess(context, openSecretStore(context)) : context;
+  const withAccess = from === undefined ? await withStoredAccess(context) : context;
   const { storage, name } = await findBackup(withAccess, wanted, from);
   const listed = (await readBackups(storage, castle)).filter((one) => one.name === name);
   const [backup] =

@@ -4,8 +4,13 @@ import type { z } from "zod";
 import { addLineage } from "../../formats/backup/origin.ts";
 import { readAs } from "../../cluster/backup/files/origin.ts";
 import { prepareAccessFile } from "../../cluster/secrets/access.ts";
-import { addAccess, addStoredAccess } from "../../cluster/backup/location/access.ts";
-import { LOOK_DEADLINE_MS, openBackupStorage, openStorageAt } from "../../cluster/backup/open-storage.ts";
+import { addAccess } from "../../cluster/backup/location/access.ts";
+import {
+  LOOK_DEADLINE_MS,
+  openBackupStorage,
+  openStorageAt,
+  withStoredAccess,
+} from "../../cluster/backup/open-storage.ts";
 import { identifyReader, type ReadBackups } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext, HostContext } from "../../cluster/context/context.ts";
 import { listStoreFiles, openSecretStore } from "../../cluster/secrets/secret-store.ts";
@@ -193,7 +198,7 @@ async function listConfigured(
   wanted: ClaimSearch,
 ): Promise<ReadBackups> {
   if (given !== undefined) await assertSameCluster(own, await given);
-  const context = { ...(await addStoredAccess(own, openSecretStore(own))), folder };
+  const context = { ...(await withStoredAccess(own)), folder };
   const storage = openBackupStorage(context, undefined, LOOK_DEADLINE_MS);
   const found = await searchBackups(
     { storage, castle: own.castle.name },

@@ -3,8 +3,6 @@ import { examineClaimedData } from "../../cluster/examination/status/examine-dat
 import { readCastleStatus, type StatusSources } from "../../cluster/examination/status/status.ts";
 import { judgeData } from "../../cluster/examination/checks/volume-backups.ts";
 import { toFinding } from "../../cluster/examination/rule.ts";
-import { addStoredAccess } from "../../cluster/backup/location/access.ts";
-import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { warnIfOutdated } from "../../cluster/secrets/current-secrets.ts";
 import { warnOfUntested } from "../../cluster/config/untested-warning.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
@@ -27,8 +25,7 @@ async function readDataProblems(
   context: CastleContext,
   sources: StatusSources,
 ): Promise<CastleStatus["data"]> {
-  const withAccess = await addStoredAccess(context, openSecretStore(context));
-  const examined = await examineClaimedData(withAccess, { ...sources, thorough: false });
+  const examined = await examineClaimedData(context, { ...sources, thorough: false });
   const verdict = judgeData({ castle: context.castle, at: sources.now, ...examined });
   if ("unknown" in verdict) return { findings: [], unknown: verdict.unknown };
   return verdict.length === 0 ? undefined : { findings: verdict.map(toFinding) };

@@ -11,10 +11,8 @@ import {
 } from "../../cluster/backup/volumes/overview.ts";
 import { isExcluded, surveyClaims, type SurveyedClaim } from "../../cluster/backup/volumes/selection.ts";
 import { readClusterLineage } from "../../cluster/backup/lineage/cluster-record.ts";
-import { addStoredAccess } from "../../cluster/backup/location/access.ts";
 import { listWithinTimeout, type ReadBackups } from "../../cluster/backup/find-backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { openSecretStore } from "../../cluster/secrets/secret-store.ts";
 import { inspectVolumes } from "../../cluster/backup/volumes/inspect-volumes.ts";
 import { SELECTION_HINT } from "../../cluster/volumes/claim-text.ts";
 import { listHostFolders, type NodeFolder } from "../../cluster/volumes/host-folders.ts";
@@ -60,11 +58,8 @@ export async function reportVolumes(context: CastleContext): Promise<VolumeRepor
     folders: await listHostFolders(api, selection, signal),
     lineage: await readClusterLineage(api, signal),
   }));
-  const list = async () =>
-    listWithinTimeout(await addStoredAccess(context, openSecretStore(context)), Infinity, {
-      cluster: inspecting,
-    });
-  const [{ overview, surveyed, folders }, stored] = await Promise.all([inspecting, list()]);
+  const listing = listWithinTimeout(context, Infinity, { cluster: inspecting });
+  const [{ overview, surveyed, folders }, stored] = await Promise.all([inspecting, listing]);
   const sources = { overview, surveyed, selection, backups: "unreachable" in stored ? undefined : stored };
   const volumes = listVolumes(overview);
   const others = (overview.otherClaims ?? []).map((claim) => buildOtherRow(claim, sources));

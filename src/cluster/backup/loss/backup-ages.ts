@@ -1,8 +1,6 @@
 import { chooseCopy } from "../files/choose-copy.ts";
-import { addStoredAccess } from "../location/access.ts";
 import { listWithinTimeout } from "../find-backups.ts";
 import type { CastleContext } from "../../context/context.ts";
-import { openSecretStore } from "../../secrets/secret-store.ts";
 import { formatAge } from "../../volumes/claim-text.ts";
 
 /** For each claim that is about to be lost without a save, says how old its newest backup is, or that it has none. */
@@ -12,8 +10,7 @@ export async function describeBackupAges(
 ): Promise<readonly string[]> {
   const names = [...new Set(claims)].filter((claim) => claim !== "unclaimed");
   if (names.length === 0) return [];
-  const quiet = { ...context, report: () => undefined };
-  const listing = await listWithinTimeout(await addStoredAccess(quiet, openSecretStore(quiet)));
+  const listing = await listWithinTimeout({ ...context, report: () => undefined });
   if ("unreachable" in listing)
     return [`It is unknown whether a backup has ${names.join(", ")}: ${listing.unreachable}.`];
   const sentences = new Map<string, readonly string[]>();

@@ -1,9 +1,8 @@
 import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
 import { chooseCopy } from "../files/choose-copy.ts";
 import { isDeleted } from "../files/copies.ts";
-import { addStoredAccess } from "../location/access.ts";
 import { listWithinTimeout, type ReadBackups } from "../find-backups.ts";
-import { openBackupStorage } from "../open-storage.ts";
+import { openBackupStorage, withStoredAccess } from "../open-storage.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
@@ -24,7 +23,7 @@ export async function warnOfLostDisks(
   if (listStorageNodes(run.castle).length === 0) return;
   const disks = await listDataDisks(run).catch(ignoreFailure);
   if (disks === undefined || listNodesWithoutDisk(run.castle, { disks }).length === 0) return;
-  const listing = await listWithinTimeout(await addStoredAccess(context, run.store));
+  const listing = await listWithinTimeout(context);
   if ("unreachable" in listing) {
     const message = `It is unknown whether the backups have volumes from data disks that no longer exist: ${listing.unreachable}`;
     return run.report({ type: "warning", message, hint: "castle backup list" });
@@ -46,7 +45,7 @@ async function listBackedUpVolumes(
   store: SecretStore,
 ): Promise<readonly StoredCopy[]> {
   if (!(await mayHaveVolumeBackups(context, store))) return [];
-  const read = await listOwnCopies(context, store, openBackupStorage(await addStoredAccess(context, store)));
+  const read = await listOwnCopies(context, store, openBackupStorage(await withStoredAccess(context)));
   return selectOnDataDisks(read).filter((copy) => !isDeleted(copy, read.backups));
 }
 

@@ -1,6 +1,5 @@
 import { access, constants, readFile } from "node:fs/promises";
 import type { BackupVolumes } from "../../../formats/backup/contents.ts";
-import { addStoredAccess } from "../location/access.ts";
 import { listWithinTimeout } from "../find-backups.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { openSecretStore } from "../../secrets/secret-store.ts";
@@ -92,10 +91,7 @@ export async function recallVolumes(
 const READ_BACKUPS = 5;
 
 async function readNewestList(context: CastleContext): Promise<VolumeList | undefined> {
-  const listing = await listWithinTimeout(
-    await addStoredAccess(context, openSecretStore(context)),
-    READ_BACKUPS,
-  );
+  const listing = await listWithinTimeout(context, READ_BACKUPS);
   if ("unreachable" in listing) {
     const message = `The volumes in the newest backup are unknown: ${listing.unreachable}`;
     context.report({ type: "warning", message, hint: "castle backup list" });

@@ -10,8 +10,7 @@ import { locateBackup } from "../volumes/claims/copies.ts";
 import { assertSnapshotsExist } from "../volumes/repository.ts";
 import { parseHeldClaim } from "./place-volumes.ts";
 import { createCopyReader, listOwnCopies, listUsualCopies } from "./backup-copies.ts";
-import { addStoredAccess } from "../location/access.ts";
-import { openBackupStorage } from "../open-storage.ts";
+import { openBackupStorage, withStoredAccess } from "../open-storage.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { openSecretStore } from "../../secrets/secret-store.ts";
 import type { Effect } from "../../infrastructure/effects.ts";
@@ -43,7 +42,7 @@ export async function findClaimBackup(
   present: readonly Claim[],
 ): Promise<ClaimBackup> {
   const store = openSecretStore(context);
-  const open = async (place?: string) => openBackupStorage(await addStoredAccess(context, store), place);
+  const open = async (place?: string) => openBackupStorage(await withStoredAccess(context), place);
   const hasBackups = async () => (await readBackups(await open(from), context.castle.name)).length > 0;
   // Without --backup, --from may also name the backup.
   const isPlace =
@@ -53,7 +52,7 @@ export async function findClaimBackup(
   const findNewest = async () => {
     const storage = await open(place);
     const read = await (place === undefined
-      ? listUsualCopies(await addStoredAccess(context, store), store, run)
+      ? listUsualCopies(await withStoredAccess(context), store, run)
       : listOwnCopies(context, store, storage));
     const claim = resolveHeld(read.copies, name, present, { place: storage.description });
     const chosen = chooseNewest(context, read, claim);

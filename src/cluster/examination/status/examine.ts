@@ -17,7 +17,6 @@ import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { abortAfter } from "../../../support/abort-after.ts";
 import { readCredentials } from "../../../clients/talos/talosconfig.ts";
 import { examineData } from "./examine-data.ts";
-import { addStoredAccess } from "../../backup/location/access.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { requireInfrastructure } from "../../hypervisor/infrastructure.ts";
 import { openSecretStore } from "../../secrets/secret-store.ts";
@@ -68,9 +67,7 @@ export async function examineCastle(
         { castle, infrastructure, home, store, clients, kubeconfig, environment, now, signal },
         thorough,
       ),
-      addStoredAccess(context, store).then((withAccess) =>
-        examineData(withAccess, { castle, kubeconfig, thorough, signal }),
-      ),
+      examineData(context, { castle, kubeconfig, thorough, signal }),
       askHypervisor({ castle, infrastructure, signal }, locateNodes),
       askHypervisor({ castle, infrastructure, signal }, (limited) =>
         askProviders({ ...limited, store }, ({ manager }, own) => manager?.findProblems(own)).catch(

@@ -6,11 +6,9 @@ import { known } from "../../../spec/known.ts";
 import { readOrigin } from "../../../formats/backup/origin.ts";
 import { readBackups } from "../../../cluster/backup/files/stored-backups.ts";
 import { openRestoreSource } from "../../../cluster/backup/restore/open-repository.ts";
-import { addStoredAccess } from "../../../cluster/backup/location/access.ts";
 import { decryptBackup, findBackup, findBackupFile } from "../../../cluster/backup/find-backups.ts";
 import type { HostContext } from "../../../cluster/context/context.ts";
 import { findRestic } from "../../../cluster/tools/programs.ts";
-import { openSecretStore } from "../../../cluster/secrets/secret-store.ts";
 import { readBareSpec } from "../../../cluster/config/spec-file.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { exists } from "../../../support/exists.ts";
@@ -19,6 +17,7 @@ import { resolveHeld } from "../../../cluster/backup/restore/find-claim-backup.t
 import { openListing } from "../list-backups.ts";
 import type { VolumeRepository } from "../../../cluster/backup/volumes/repository.ts";
 import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
+import { withStoredAccess } from "../../../cluster/backup/open-storage.ts";
 
 export interface ClaimOptions {
   readonly file: string;
@@ -79,8 +78,7 @@ async function findStored(context: HostContext, backup: string, { file, from }: 
     return { storage, name: all.some(({ name }) => name === backup) ? backup : (newest?.name ?? backup) };
   }
   const hint = "without a castle.yaml, add --from PLACE, or --backup FILE";
-  const own = { ...context, ...(await readBareSpec(context, file, hint)) };
-  const reaching = await addStoredAccess(own, openSecretStore(own));
+  const reaching = await withStoredAccess({ ...context, ...(await readBareSpec(context, file, hint)) });
   const found = await findBackup(reaching, backup, from);
   const isStored = (await found.storage.list()).some(({ name }) => name === found.name);
   return isStored ? found : findBackup(reaching, "newest", from);
