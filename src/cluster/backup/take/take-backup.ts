@@ -5,7 +5,7 @@ import { nameHypervisor } from "../../../formats/backup/origin.ts";
 import type { Retention } from "../../../formats/backup/schedule.ts";
 import { resolveRetention, type RetentionKeys } from "../files/retention.ts";
 import { writeClusterLineage } from "../lineage/cluster-record.ts";
-import { type RecallRun, readStoredLineage, recallLineage, saveLineage } from "../lineage/lineage.ts";
+import { readStoredLineage, recallLineage, saveLineage } from "../lineage/lineage.ts";
 import { findStaleLocation } from "../lineage/stale-location.ts";
 import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
 import { warnOnFailure } from "../../../support/journal/step.ts";
@@ -21,6 +21,7 @@ import { loadUserIdentity, openSecretStore, openStoreFile } from "../../secrets/
 import { isFailure } from "../../../support/errors/failure.ts";
 import {
   assertBackupPossible,
+  type BackupRun,
   createBackup,
   type CreatedBackup,
   openSecrets,
@@ -48,25 +49,20 @@ export interface BackupRequest extends BackupOptions {
 
 /**
  * Writes a backup, and deletes those that the retention rules no longer keep.
- * @param run the operation that the backup is part of, if any
+ * @param outer the operation that the backup is part of, if any
  * @throws CastleError lifecycle/not-raised, lab/not-running, talos/…, backup/…
  */
 export async function takeBackup(
   context: CastleContext,
-  { save, ...options }: BackupRequest,
-  run?: CastleRun,
+  request: BackupRequest,
+  outer?: CastleRun,
 ): Promise<BackupLocation & CreatedBackup> {
-  const { castle, text: spec, report, now, signal } = run === undefined ? context : { ...context, ...run };
-  const target = openTarget(context, options);
-  const { storage, retention, isUsual } = target;
-  const infrastructure = run?.infrastructure ?? (await requireInfrastructure(context));
-  if (run === undefined) await checkSecrets(context);
-  const store = run?.store ?? openSecretStore(context, report);
-  await openSecrets({ castle, infrastructure, store, signal, save });
+  const run = await openRun(context, request, outer);
+  const { store, storage, isUsual, save, report } = run;
+  await openSecrets(run);
   await prepareSftp(context, store, storage);
-  const place = { store, storage, castle: castle.name, report };
-  const access = { castle, infrastructure, store, signal };
-  const { lineage, responds } = await checkLineage(access, target, options);
+  const checked = await checkTarget(context, run);
+  const { lineage, responds } = checked;
   const stored = await readStoredLineage(store);
   // The store is in Git, so it is written only if it lacks the lineage, or if etcd may be about to be deleted.
   const isCopied =
@@ -76,54 +72,57 @@ export async function takeBackup(
     if (responds)
       await warnOnFailure(
         report,
-        queryRunningCluster(access, (api, brief) => writeClusterLineage(api, next, brief)),
+        queryRunningCluster(run, (api, brief) => writeClusterLineage(api, next, brief)),
       );
     if (isCopied) await warnOnFailure(report, saveLineage(store, next));
   };
   const created = await createBackup({
-    lineage,
+    ...run,
+    ...checked,
     remember,
-    castle,
-    infrastructure,
-    store,
-    recipient: await resolveRecipients(context, store, storage),
-    spec,
     identity: await loadUserIdentity(context),
-    storage,
-    retention: save === undefined ? await resolveSafeRetention(place, retention) : {},
-    save,
-    report,
-    now,
-    signal,
   });
   warnOfUntested(context, created.versions);
   // The key that opens the file is a recipient anyway, so a backup does not write to the checkout for that.
   await (openStoreFile(context)?.archive() ?? recordRecipient(context, store, true));
   const recovery = formatRecoveryList(await takeRecoveryList(context, storage.description));
   if (recovery.length > 0) report({ type: "warning", message: recovery.join("\n") });
-  if (isUsual && save === undefined) await ping({ castle, report, signal }, created);
+  if (isUsual && save === undefined) await ping(run, created);
   return { ...created, storage };
 }
 
-/** @throws CastleError backup/stale-location */
-async function checkLineage(
-  run: RecallRun,
-  { storage, isUsual }: OpenedTarget,
-  { newLocation = false }: BackupRequest,
-) {
+type TargetRun = Omit<BackupRun, "lineage" | "remember" | "recipient" | "identity"> &
+  OpenedTarget & { readonly newLocation: boolean };
+
+async function openRun(
+  context: CastleContext,
+  request: BackupRequest,
+  outer?: CastleRun,
+): Promise<TargetRun> {
+  const { castle, text: spec, report, now, signal } = { ...context, ...outer };
+  const { save, newLocation = false } = request;
+  const target = openTarget(context, request);
+  const infrastructure = outer?.infrastructure ?? (await requireInfrastructure(context));
+  if (outer === undefined) await checkSecrets(context);
+  const store = outer?.store ?? openSecretStore(context, report);
+  return { ...target, castle, spec, infrastructure, store, save, newLocation, report, now, signal };
+}
+
+/** Only reads. @throws CastleError backup/stale-location, secrets/identity */
+async function checkTarget(context: CastleContext, run: TargetRun) {
+  const { castle, store, storage, report } = run;
+  const place = { store, storage, castle: castle.name, report };
   const { responds, ...recalled } = await recallLineage(run);
-  const lineage = { ...known(recalled.lineage), hypervisor: nameHypervisor(run.castle) };
-  const stale =
-    isUsual && !newLocation && (await findStaleLocation({ storage, castle: run.castle.name }, lineage));
+  const lineage = { ...known(recalled.lineage), hypervisor: nameHypervisor(castle) };
+  const stale = run.isUsual && !run.newLocation && (await findStaleLocation(place, lineage));
   if (stale) throw stale;
-  return { lineage, responds };
+  const recipient = await resolveRecipients(context, store, storage);
+  const retention = run.save === undefined ? await resolveSafeRetention(place, run.retention) : {};
+  return { lineage, responds, recipient, retention };
 }
 
 /** Pings only without a schedule. Otherwise a manual backup would hide that the scheduled ones have stopped. */
-async function ping(
-  { castle, report, signal }: Pick<CastleRun, "castle" | "report" | "signal">,
-  backup: CreatedBackup,
-) {
+async function ping({ castle, report, signal }: TargetRun, backup: CreatedBackup) {
   if (castle.backup.ping === undefined || castle.backup.schedule !== undefined) return;
   try {
     const token = castle.backup.pingToken && expandValues(castle, castle.backup.pingToken);
@@ -140,21 +139,12 @@ export async function planBackup(
   context: CastleContext,
   options: BackupRequest,
 ): Promise<BackupLocation & Pick<CreatedBackup, "removed">> {
-  const { castle, now, report } = context;
-  const target = openTarget(context, options);
-  const { storage, retention: wanted } = target;
-  const name = backupFileName({ castle: castle.name, taken: now() });
-  await checkSecrets(context);
-  const store = openSecretStore(context, report);
-  const run = { ...context, store, infrastructure: await requireInfrastructure(context) };
+  const name = backupFileName({ castle: context.castle.name, taken: context.now() });
+  const run = await openRun(context, options);
   await assertBackupPossible(run);
-  const { lineage } = await checkLineage(run, target, options);
-  await resolveRecipients(context, store, storage);
-  const retention = await resolveSafeRetention({ store, storage, castle: castle.name, report }, wanted);
-  const removed = await previewRetention({ castle, storage, retention, now, lineage }, () =>
-    loadUserIdentity(context, name),
-  );
-  return { storage, name, removed };
+  const checked = await checkTarget(context, run);
+  const removed = await previewRetention({ ...run, ...checked }, () => loadUserIdentity(context, name));
+  return { storage: run.storage, name, removed };
 }
 
 export interface OpenedTarget {
