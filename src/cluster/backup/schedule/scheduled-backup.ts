@@ -27,7 +27,7 @@ import { writeBackup } from "../volumes/write-backup.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
 import { NodeClients } from "../../infrastructure/node-clients.ts";
-import { readEtcdFrom } from "../take/read-etcd.ts";
+import { readEtcdFrom, SNAPSHOT_STEP } from "../take/read-etcd.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 
 interface ScheduledRun extends Pick<CastleRun, "report" | "now" | "signal"> {
@@ -84,11 +84,7 @@ async function deleteLostPods(api: KubernetesApi, signal: AbortSignal): Promise<
 async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<WrittenBackup> {
   const { api, folder, report, now, signal } = run;
   const { retention, recipient, hypervisor, volumesKey, storageNodes: nodes } = settings;
-  const { node, snapshot, history } = await runStep(
-    report,
-    { id: "snapshot", title: "etcd snapshot taken" },
-    () => readSnapshot(run, settings),
-  );
+  const { node, snapshot, history } = await runStep(report, SNAPSHOT_STEP, () => readSnapshot(run, settings));
   // An upgrade that has stopped halfway has not updated the settings.
   const kubernetes = await readServerVersion(api, { signal });
   const [, talos = settings.manifest.talos] =

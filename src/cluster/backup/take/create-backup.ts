@@ -3,10 +3,8 @@ import { CLOCK_TOLERANCE_MS } from "../files/clock.ts";
 import { completeBackups } from "../files/complete-backups.ts";
 import { toOrigin } from "../files/origin.ts";
 import { placeAfter } from "../../../formats/backup/order.ts";
-import type { Retention } from "../../../formats/backup/schedule.ts";
 import { keepsAll, planRetention } from "../files/retention.ts";
 import type { StoreRun, WrittenBackup } from "../files/store-backup.ts";
-import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { readBackups } from "../files/stored-backups.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
@@ -34,21 +32,17 @@ import { readInterruptedRestore, resumeCommand } from "../../infrastructure/ledg
 import { NodeClients } from "../../infrastructure/node-clients.ts";
 import type { SaveRequest } from "../save/save-request.ts";
 import { openVolumeRepository } from "../restore/open-repository.ts";
-import { assertEtcdReadable, type EtcdReading, readEtcd } from "./read-etcd.ts";
+import { assertEtcdReadable, readEtcd, SNAPSHOT_STEP } from "./read-etcd.ts";
 import type { Versions } from "../../../spec/versions.ts";
 
 /** What a backup needs. */
 export interface BackupRun
-  extends Pick<CastleRun, "castle" | "infrastructure" | "store" | "report" | "now" | "signal">,
-    Pick<StoreRun, "lineage" | "remember"> {
+  extends Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">,
+    StoreRun {
   /** castle.yaml, as its author wrote it. */
   readonly spec: string;
   /** The age identity that opens earlier backups. */
   readonly identity: Secret;
-  /** One or more, separated by spaces. */
-  readonly recipient: string;
-  readonly storage: BackupStorage;
-  readonly retention: Retention;
   readonly save?: SaveRequest | undefined;
 }
 
@@ -76,37 +70,36 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
   }
   const clients = new NodeClients(run, readCredentials(talosconfig));
   try {
-    const { reading, clockError, ...versions } = await runStep(
-      report,
-      { id: "snapshot", title: "etcd snapshot taken" },
-      async () => {
-        const reading = await readEtcd(castle, clients, run.signal);
-        const [client, call] = [await clients.trusted(reading.node), { signal: run.signal }];
-        const [{ talos }, config = "", clockError = 0] = await Promise.all([
-          getVersion(client, call),
-          activeConfig(client, call),
-          measureOwnError(client, call).catch(ignoreFailure),
-        ]);
-        // castle.yaml may be out of date, or edited for an upgrade.
-        const kubernetes =
-          versionOfImage(readComponentImages(config)["kube-apiserver"] ?? "") ?? castle.kubernetes.version;
-        return {
-          reading,
-          clockError,
-          talos,
-          kubernetes,
-          detail: `${reading.history.objects} objects from ${reading.node.name}`,
-        };
-      },
-    );
+    const { reading, clockError, versions } = await runStep(report, SNAPSHOT_STEP, async () => {
+      const reading = await readEtcd(castle, clients, run.signal);
+      const [client, call] = [await clients.trusted(reading.node), { signal: run.signal }];
+      const [{ talos }, config = "", clockError = 0] = await Promise.all([
+        getVersion(client, call),
+        activeConfig(client, call),
+        measureOwnError(client, call).catch(ignoreFailure),
+      ]);
+      // castle.yaml may be out of date, or edited for an upgrade.
+      const kubernetes =
+        versionOfImage(readComponentImages(config)["kube-apiserver"] ?? "") ?? castle.kubernetes.version;
+      const detail = `${reading.history.objects} objects from ${reading.node.name}`;
+      return { reading, clockError, versions: { talos, kubernetes }, detail };
+    });
     const now = chooseClock(run, clockError);
     const taken = now();
-    const written = await writeWithVolumes(
-      { ...run, now },
-      secrets,
-      buildDraft(run, { ...versions, reading, taken, secrets, bundle }),
-    );
-    return { ...written, taken, objects: reading.history.objects, versions };
+    const { id: cluster, authority } = clusterIdentity(bundle);
+    const { snapshot, history } = reading;
+    const manifest = {
+      format: 1,
+      castle: castle.name,
+      taken: taken.toISOString(),
+      cluster,
+      authority,
+      ...versions,
+      etcd: { revision: String(history.revision), objects: history.objects },
+    } as const;
+    const configuration = { spec: run.spec, files: listFileBytes(castle), secrets };
+    const written = await writeWithVolumes({ ...run, now }, secrets, { manifest, snapshot, configuration });
+    return { ...written, taken, objects: history.objects, versions };
   } finally {
     clients.close();
   }
@@ -203,32 +196,4 @@ export async function readSecrets(store: SecretStore): Promise<Map<string, Secre
     ([name]) => !name.startsWith(PROGRESS_PREFIX),
   );
   return new Map(values.flatMap(([name, value]) => (value === undefined ? [] : [[name, value] as const])));
-}
-
-interface ArchiveParts {
-  readonly reading: EtcdReading;
-  readonly talos: string;
-  readonly kubernetes: string;
-  readonly taken: Date;
-  readonly secrets: ReadonlyMap<string, Secret>;
-  readonly bundle: Secret;
-}
-
-function buildDraft(
-  { castle, spec }: BackupRun,
-  { reading, talos, kubernetes, taken, secrets, bundle }: ArchiveParts,
-): BackupDraft {
-  const { id, authority } = clusterIdentity(bundle);
-  const { snapshot, history } = reading;
-  const manifest = {
-    format: 1,
-    castle: castle.name,
-    taken: taken.toISOString(),
-    cluster: id,
-    authority,
-    talos,
-    kubernetes,
-    etcd: { revision: String(history.revision), objects: history.objects },
-  } as const;
-  return { manifest, snapshot, configuration: { spec, files: listFileBytes(castle), secrets } };
 }

@@ -11,6 +11,8 @@ import { isFailure } from "../../../support/errors/failure.ts";
 
 type ControlPlane = Pick<CastleNode, "name" | "address">;
 
+export const SNAPSHOT_STEP = { id: "snapshot", title: "etcd snapshot taken" };
+
 export interface EtcdReading {
   /** The control plane that it came from. */
   readonly node: ControlPlane;
