@@ -1,4 +1,3 @@
-import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import type { HeldVolume } from "../../../formats/backup/contents.ts";
 import type { Retention } from "../../../formats/backup/schedule.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
@@ -8,10 +7,9 @@ import { describeSize } from "./copies.ts";
 import { readRecords, removeRecord, writeRecord } from "./kept-copies.ts";
 import { keepsAll, type KeptCopy, type RetentionPlan } from "./retention.ts";
 import { removeBackup, type StoredBackup } from "./stored-backups.ts";
+import type { BackupPlace } from "./rotated-secrets.ts";
 
-export interface RetentionRun {
-  readonly storage: BackupStorage;
-  readonly castle: string;
+export interface RetentionRun extends BackupPlace {
   readonly retention: Retention;
   readonly report: Report;
   readonly now: () => Date;
@@ -70,7 +68,7 @@ export function uncheckedError(cause: CastleError): CastleError {
  * @param deleted backups of which only the lists are left
  */
 export async function applyRetention(
-  { storage, castle }: Pick<RetentionRun, "storage" | "castle">,
+  { storage, castle }: BackupPlace,
   { removed, records, dropped }: RetentionPlan,
   deleted: readonly StoredBackup[] = [],
 ): Promise<void> {

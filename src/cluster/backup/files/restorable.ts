@@ -1,4 +1,4 @@
-import { CastleError } from "../../../support/errors/castle-error.ts";
+import { CastleError, type HintedMessage } from "../../../support/errors/castle-error.ts";
 import { formerName } from "../../../formats/secrets/names.ts";
 import type { SecretStore } from "../../../clients/secrets/store.ts";
 import type { Castle } from "../../../spec/castle.ts";
@@ -84,7 +84,7 @@ function assertSameVersions({ name, manifest }: RestoreCandidate, { castle }: Re
 export function checkInstalledTalos(
   { name, manifest }: Pick<RestoreCandidate, "name" | "manifest">,
   installed: readonly { readonly node: string; readonly talos: string }[],
-): { readonly message: string; readonly hint: string } | undefined {
+): HintedMessage | undefined {
   const different = installed.filter(({ talos }) => talos !== manifest.talos);
   const incompatible = different.find(
     ({ talos }) => minorOf(talos) < minorOf(manifest.talos) || !runsKubernetes(talos, manifest.kubernetes),

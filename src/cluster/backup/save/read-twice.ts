@@ -26,7 +26,7 @@ export async function readTwice(
   request: SaveRequest,
 ): Promise<readonly HeldVolume[]> {
   const { report } = session;
-  const earlier = await readEarlier(session);
+  const earlier = await readEarlier(session.repository);
   const inStep = (id: string): ClaimRun => ({
     ...session,
     pods,

@@ -1,6 +1,5 @@
 import { randomBytes } from "node:crypto";
 import { type BackupPlace, readRotatedVolumesKey, tryOpenBackup } from "../files/rotated-secrets.ts";
-import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { assertNoEndpointPath } from "../../../clients/storage/s3/s3.ts";
 import { readBackups } from "../files/stored-backups.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
@@ -12,9 +11,7 @@ import { repositoryFolder } from "../../../formats/backup/repository.ts";
 import { openKeyFile, type MasterKey } from "./restic-crypto.ts";
 
 /** The restic repository with a cluster's volumes: NAME.volumes next to its backups. */
-export interface VolumeRepository {
-  readonly storage: BackupStorage;
-  readonly castle: string;
+export interface VolumeRepository extends BackupPlace {
   readonly key: Secret;
   /** The S3 endpoint as pods reach it, if that differs. */
   readonly podEndpoint?: string | undefined;

@@ -61,7 +61,7 @@ export async function snapshotVolumes(
   };
   if (volumes[0] !== undefined) await prepareRepository(base, volumes[0].node);
   const folders = new Map(volumes.map((volume) => [formatClaim(volume.claim), volume]));
-  const earlier = plan.files.length + plan.databases.length === 0 ? [] : await readEarlier(base);
+  const earlier = plan.files.length + plan.databases.length === 0 ? [] : await readEarlier(base.repository);
   const run = { ...openMomentRun(base, pods), earlier, folders };
   const names = [...folders.keys(), ...plan.files.map(({ claim }) => claim)];
   const listPods = () => list(run.api, Pods, { fieldSelector: UNFINISHED, signal: run.signal });

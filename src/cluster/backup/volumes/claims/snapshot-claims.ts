@@ -24,6 +24,7 @@ import {
 } from "./mounts.ts";
 import type { TemporaryPods } from "./temporary-pods.ts";
 import { inspectContent, measureOwnFiles, RESERVED } from "./volume-content.ts";
+import type { BackupPlace } from "../../files/rotated-secrets.ts";
 /** The selected claims that are read through temporary movers. */
 export interface ClaimPlan {
   readonly files: readonly SurveyedClaim[];
@@ -71,9 +72,7 @@ export interface ClaimRun extends SnapshotRun {
 export const PARALLEL_COPIES = 3;
 export const MOUNT_TIMEOUT_MS = 120_000;
 
-export async function readEarlier({
-  repository: { storage, castle },
-}: Pick<SnapshotRun, "repository">): Promise<ClaimRun["earlier"]> {
+export async function readEarlier({ storage, castle }: BackupPlace): Promise<ClaimRun["earlier"]> {
   return (await readBackups(storage, castle)).flatMap(({ volumes }) => volumes?.held ?? []);
 }
 
