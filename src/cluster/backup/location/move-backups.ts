@@ -8,6 +8,7 @@ import { castleHome } from "../../infrastructure/home.ts";
 import { findCheckoutFolder, locateDataFolder } from "./folder.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { repositoryFolder } from "../../../formats/backup/repository.ts";
+import { ignoreMissingFile } from "../../../support/errors/failure.ts";
 
 export interface BackupMove {
   /** Undefined if the checkout has no backups. */
@@ -135,13 +136,8 @@ async function isCopied(folder: string, other: string): Promise<boolean> {
 
 /** Relative paths; none if the folder does not exist. */
 async function listFiles(folder: string): Promise<readonly string[]> {
-  const entries = await readdir(folder, { recursive: true, withFileTypes: true }).catch(
-    (error: NodeJS.ErrnoException) => {
-      if (error.code !== "ENOENT") throw error;
-      return [];
-    },
-  );
-  return entries.flatMap((one) =>
+  const entries = await readdir(folder, { recursive: true, withFileTypes: true }).catch(ignoreMissingFile);
+  return (entries ?? []).flatMap((one) =>
     one.isDirectory() ? [] : relative(folder, join(one.parentPath, one.name)),
   );
 }

@@ -5,6 +5,7 @@ import { createServer, type Http2ServerRequest, type Http2ServerResponse } from 
 import { basename, dirname, join } from "node:path";
 import type { Duplex } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import { ignoreMissingFile } from "../../../support/errors/failure.ts";
 
 const KINDS = ["data", "index", "keys", "locks", "snapshots"];
 /** Requests come from the cluster, so nothing but restic's own names may reach the file system. */
@@ -85,10 +86,10 @@ async function respond(
 
 async function listFiles(folder: string): Promise<readonly { name: string; size: number }[]> {
   const files = [];
-  for (const path of (await readdir(folder, { recursive: true }).catch(ignoreMissing)) ?? []) {
+  for (const path of (await readdir(folder, { recursive: true }).catch(ignoreMissingFile)) ?? []) {
     const name = basename(path);
     const found = /^[0-9a-f]{64}$/.test(name)
-      ? await stat(join(folder, path)).catch(ignoreMissing)
+      ? await stat(join(folder, path)).catch(ignoreMissingFile)
       : undefined;
     if (found !== undefined) files.push({ name, size: found.size });
   }
@@ -154,9 +155,4 @@ async function sync(path: string): Promise<void> {
   } finally {
     await file.close();
   }
-}
-
-function ignoreMissing(error: NodeJS.ErrnoException): undefined {
-  if (error.code === "ENOENT") return undefined;
-  throw error;
 }
