@@ -1,4 +1,3 @@
-import { statfs } from "node:fs/promises";
 import { hostname } from "node:os";
 import { FULL, MAKE_ROOM } from "../../clients/storage/storage.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
@@ -12,6 +11,7 @@ import { removeSnapshot, type VolumeRepository } from "../../cluster/backup/volu
 import { findUnusedSnapshots, removeLeftovers } from "../../cluster/backup/volumes/repository-upkeep.ts";
 import { readWriters, retryLocked, type Writer } from "../../cluster/backup/volumes/restic-locks.ts";
 import { type LocalRestic, runLocalRestic } from "../../cluster/backup/verify/verify-volumes.ts";
+import { measureFreeBytes } from "../../cluster/backup/save/room.ts";
 
 interface FreeRun extends LocalRestic, Writer {
   readonly repository: VolumeRepository;
@@ -116,13 +116,8 @@ async function repack(run: FreeRun, folder: string): Promise<void> {
       message: `${place} has too little room for restic to delete ${data} that is mixed with data in use`,
       hint,
     });
-  const { location } = run.repository.storage;
   for (let before = Infinity; ; ) {
-    const free = await ("sftp" in location
-      ? location.sftp.measureFreeBytes()
-      : "folder" in location
-        ? statfs(folder).then(({ bavail, bsize }) => bavail * bsize)
-        : undefined);
+    const free = await measureFreeBytes(run.repository.storage);
     const args = ["prune", ...(free === undefined ? [] : [`--max-repack-size=${Math.floor(free / 2)}`])];
     let output = "";
     try {

@@ -53,7 +53,8 @@ async function readStoredSizes({ api, pods, repository, signal }: ClaimRun, node
   );
 }
 
-async function measureFreeBytes({ location }: BackupStorage): Promise<number | undefined> {
+/** Undefined if the location does not tell, as with S3. */
+export async function measureFreeBytes({ location }: BackupStorage): Promise<number | undefined> {
   if ("s3" in location) return undefined;
   if ("sftp" in location) return location.sftp.measureFreeBytes();
   let { folder } = location;
