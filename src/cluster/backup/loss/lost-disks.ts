@@ -39,21 +39,20 @@ export async function warnOfLostDisks(
   });
 }
 
-/** The volumes of data disks that these backups have read last, by claim, unless a later one has found them deleted. */
 async function listBackedUpVolumes(
   context: CastleContext,
   store: SecretStore,
 ): Promise<readonly StoredCopy[]> {
   if (!(await mayHaveVolumeBackups(context, store))) return [];
-  const read = await listOwnCopies(context, store, openBackupStorage(await withStoredAccess(context)));
-  return selectOnDataDisks(read).filter((copy) => !isDeleted(copy, read.backups));
+  const storage = openBackupStorage(await withStoredAccess(context));
+  return selectOnDataDisks(await listOwnCopies(context, store, storage));
 }
 
-/** The current copy of each claim, if it was read from one of castle's data disks. */
-function selectOnDataDisks({ copies, reader }: ReadBackups): readonly StoredCopy[] {
+/** The current copy of each claim, if it was read from one of castle's data disks, and no later backup has found it deleted. */
+function selectOnDataDisks({ backups, copies, reader }: ReadBackups): readonly StoredCopy[] {
   return [...new Set(copies.map(({ claim }) => claim))]
     .flatMap((claim) => chooseCopy(copies, reader, { claim })?.current ?? [])
-    .filter(({ source }) => source === undefined);
+    .filter((copy) => copy.source === undefined && !isDeleted(copy, backups));
 }
 
 export interface BackedUpRun extends CastleRun {
