@@ -2,6 +2,7 @@ import { groupBy } from "es-toolkit";
 import { z } from "zod";
 import { BACKUP_STOP_ANNOTATION } from "../../../formats/kubernetes-keys.ts";
 import type { HeldVolume } from "../../../formats/backup/contents.ts";
+import type { HintedMessage } from "../../../support/errors/castle-error.ts";
 
 /* What castle says about a snapshot that may not be the state of one moment. */
 
@@ -13,11 +14,6 @@ export const remarkShape = z
   .string()
   .optional()
   .describe("Set unless the backup is known to be a point-in-time copy");
-
-export interface DatabaseFinding {
-  readonly message: string;
-  readonly hint: string;
-}
 
 /**
  * The remark on a claim's line, which also completes "The backup is …". Undefined for a snapshot of one moment. Without a
@@ -35,7 +31,7 @@ export function describeConsistency({ consistency, source, stopped }: Consistenc
 }
 
 /** The finding for a database that was not copied at one moment. The message has the remedy, because a Job's log has no hints. */
-export function describeInconsistentDatabase(held: ConsistencyRecord): DatabaseFinding | undefined {
+export function describeInconsistentDatabase(held: ConsistencyRecord): HintedMessage | undefined {
   const { claim, consistency, stopped } = held;
   if (consistency?.pointInTime !== false || (consistency.databases ?? []).length === 0) return undefined;
   const remedy =

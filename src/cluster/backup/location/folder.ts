@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
-import { CastleError } from "../../../support/errors/castle-error.ts";
+import { CastleError, type HintedMessage } from "../../../support/errors/castle-error.ts";
 import { withoutCredentials } from "../../../spec/problem.ts";
 import { SFTP_ADDRESS } from "../../../spec/schema-backup.ts";
 import { quoteForShell } from "../../../support/quote.ts";
@@ -27,7 +27,7 @@ interface BackupFolder {
   /** Absolute. */
   readonly path: string;
   /** The folder is not the one that the user meant. */
-  readonly problem?: { readonly message: string; readonly hint: string };
+  readonly problem?: HintedMessage;
   /** No backup may be written there. A folder that has some stays in use, so that none is lost or missed. */
   readonly isRefused?: boolean;
   /** It is an S3 or SFTP server, so `path` means nothing. */
