@@ -54,9 +54,10 @@ describe("resolve", () => {
     expect(castleOf(`${SHORTEST}gitops: {}\nsites: []\n`)).toMatchObject({ sites: [] });
   });
 
-  test("the templates are valid, and the lab template has only the defaults and storage", () => {
+  test("the templates are valid, and the lab template has only the defaults, storage, and retention", () => {
+    const backup = "backup: { keepDays: 7, keepDaily: 14, keepWeekly: 8, keepMonthly: 12 }";
     expect(castleOf(renderTemplate("fortress", "lab"))).toEqual(
-      castleOf(`${SHORTEST}storage: { size: 10GiB }\n`),
+      castleOf(`${SHORTEST}storage: { size: 10GiB }\n${backup}\n`),
     );
     expect(castleOf(renderTemplate("keep", "proxmox")).hypervisor).toMatchObject({
       kind: "proxmox",

@@ -132,7 +132,13 @@ describe("retention", { timeout: 180_000 }, () => {
     expect((await command("backup pin other")).stderr).toContain("no backup of cluster fort named other");
     await succeed("backup pin newest");
     expect((await backUp()).removed).toEqual([]);
-    expect((await list()).backups[1]).toMatchObject({ name, pinned: true, origin: writer });
+    expect((await list()).backups[1]).toMatchObject({
+      name,
+      pinned: true,
+      origin: { cluster: writer.cluster, hypervisor: writer.hypervisor },
+      lineage: writer.lineage,
+      counter: 1,
+    });
     await succeed(`backup unpin ${name}`);
     expect((await backUp()).removed).toContain(name);
   });

@@ -64,6 +64,7 @@ test("a lab's spec pins no version", async () => {
     "network",
     "nodes",
     "storage",
+    "backup",
   ]);
 });
 
