@@ -70,7 +70,13 @@ it("writes a schedule and a receiver, and shows or leaves no secret in the clear
 it("promises no schedule for a folder, and warns if the identity is not checked", async () => {
   const { screen } = await init(["/mnt/usb #1\r", "skip\r"]);
   expect(screen).toMatch(/lost with this computer[^]*No backup is scheduled/);
-  expect((await readSpec()).backup).toEqual({ to: "/mnt/usb #1" });
+  expect((await readSpec()).backup).toEqual({
+    to: "/mnt/usb #1",
+    keepDays: 7,
+    keepDaily: 14,
+    keepWeekly: 8,
+    keepMonthly: 12,
+  });
 });
 
 it.each(["\u0003", "\u0004"])("writes no configuration after the key %j", async (key) => {

@@ -177,7 +177,8 @@ it("a backup reads each earlier file once, and still sees a backup that was pinn
     },
   );
   expect(removed).toEqual([next]);
-  expect((await listNeededSnapshots({ storage, castle: "fort" }, undefined)).size).toBe(29);
+  // The deleted backup's snapshot waits for a run that can check the repository.
+  expect((await listNeededSnapshots({ storage, castle: "fort" }, undefined)).size).toBe(30);
   const repeated = seen.reads.filter((key, at) => seen.reads.indexOf(key) < at && !key.includes("20270105"));
   expect(repeated).toEqual([`${oldest}.origin.json`]);
 });

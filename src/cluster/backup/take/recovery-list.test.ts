@@ -25,7 +25,7 @@ it("the command that creates the identity says so on standard error, and no late
 });
 
 it("the list names the backups' default folder, and is shown once more by the first backup", async () => {
-  const computer = await createComputer("one", "backup: { keep: 2 }");
+  const computer = await createComputer("one", "backup: { maxAgeHours: 50 }");
   await computer.put(FIRST);
   const context = await computer.load();
   expect(await takeRecoveryList(context)).toEqual(
