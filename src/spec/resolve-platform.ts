@@ -117,13 +117,15 @@ export function resolveBackup(section: Spec["backup"] = {}): Castle["backup"] {
   if (section === "off" || section === false) return { ...resolveBackup(), isOff: true };
   const { maxAgeHours = MAX_AGE_HOURS, ping, metrics, volumes, ...stated } = section;
   const monitor = resolveEndpoint(ping);
+  // `castle init` writes tiers into every file, so they do not show that the owner wants backups.
+  const hasTiers = (section.keepDaily ?? section.keepWeekly ?? section.keepMonthly) !== undefined;
   return omitUndefined({
     ...stated,
     ping: monitor?.url,
     pingToken: monitor?.token,
     ...(metrics === true && { metrics }),
     volumes: omitUndefined({ include: volumes?.include ?? [ALL_CLAIMS], exclude: volumes?.exclude }),
-    ...(Object.keys(section).every((key) => key === "volumes" || key.startsWith("keep")) && {
+    ...(Object.keys(section).every((key) => key === "volumes" || (hasTiers && key.startsWith("keep"))) && {
       isSelectionOnly: true,
     }),
     maxAgeHours,

@@ -126,7 +126,7 @@ export function summarizeBackups(listing: BackupListing, claims: readonly ClaimS
   const backups = listing.backups.filter(
     (one) => one.origin?.save === undefined && sortNewestFirst([first ?? one, one])[0] === first,
   );
-  const [checked] = backups.filter(({ proof, failure }) => (proof ?? failure) !== undefined);
+  const checked = backups.find(({ proof, failure }) => (proof ?? failure) !== undefined);
   const proofs = backups.flatMap(({ proof }) => (proof === undefined ? [] : Date.parse(proof.at)));
   const proved = backups.find(({ proof }) => proof !== undefined);
   const lacking = [

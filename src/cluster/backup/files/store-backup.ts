@@ -97,7 +97,8 @@ async function expireBackups(run: RetentionRun, origin: Origin, { name, inspect 
   // The backup exists by now, so a failed check is only a warning.
   const plan = await checkPlan(planned, inspect).catch((error: unknown) => {
     if (!isFailure(error)) throw error;
-    return void report({ type: "warning", message: error.message, hint: error.hint });
+    report({ type: "warning", message: error.message, hint: error.hint });
+    return undefined;
   });
   if (plan === undefined) return { removed: [], expired: [], losses };
   const { removed, expired } = plan;

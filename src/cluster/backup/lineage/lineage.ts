@@ -90,15 +90,20 @@ export async function followHosts(run: WritingRun, effects: readonly Effect[]): 
  * @param isInPlace its nodes have a cluster. Physical machines have no other sign of being the same
  */
 export async function chooseRestoredLineage(
-  run: WritingRun,
+  run: RecallRun,
   source: Origin,
   isInPlace: boolean,
 ): Promise<Lineage> {
-  const [own, hypervisor] = [await readLineage(run), nameHypervisor(run.castle)];
+  const hypervisor = nameHypervisor(run.castle);
+  // A restored copy's store may have got the original's record, so only the cluster can tell that just its endpoint is new.
+  const running = isInPlace
+    ? await queryRunningCluster(run, readClusterLineage).catch(ignoreFailure)
+    : undefined;
+  const own = running ? { ...running, hypervisor } : await readLineage(run);
   const isSame =
     own?.id === source.lineage && own.hypervisor === hypervisor && (isInPlace || hypervisor !== "none");
   const lineage = isSame ? own : startLineage(run, { lineage: source.lineage, counter: source.counter ?? 0 });
-  if (!isSame) await saveLineage(run.store, lineage);
+  await saveLineage(run.store, lineage);
   return lineage;
 }
 

@@ -21,7 +21,7 @@ import {
   snapshotFiles,
 } from "../volumes/claims/snapshot-claims.ts";
 import { HOST } from "../volumes/claims/temporary-pods.ts";
-import { inspectContent, RESERVED } from "../volumes/claims/volume-content.ts";
+import { inspectContent, listNestedPaths, RESERVED } from "../volumes/claims/volume-content.ts";
 import { Watcher } from "../volumes/point-in-time/watcher.ts";
 import { isFileShare } from "../volumes/selection.ts";
 import { parseHeldClaim } from "../restore/place-volumes.ts";
@@ -94,9 +94,14 @@ async function openDiskFolder(run: ClaimRun, name: string): Promise<Source | und
 }
 
 /** Without it, a volume that was wiped before its save would count as intact once castle has filled the next one. */
-async function readBirths({ pods }: ClaimRun, node: string, bind: Bind): Promise<Births | undefined> {
+async function readBirths(
+  { pods }: ClaimRun,
+  node: string,
+  bind: Bind,
+  nested?: readonly string[],
+): Promise<Births | undefined> {
   const watcher = await Watcher.open(pods, node, bind).catch(ignoreFailure);
-  const listing = watcher?.request("begin", { excluded: RESERVED }).finally(() => watcher.close());
+  const listing = watcher?.request("begin", { excluded: RESERVED, nested }).finally(() => watcher.close());
   return (await listing?.catch(ignoreFailure))?.births;
 }
 
@@ -145,7 +150,7 @@ async function openClaim(
   };
   const births = isFileShare(first.volume.spec)
     ? undefined
-    : await readBirths(run, first.node, first.via.bind);
+    : await readBirths(run, first.node, first.via.bind, await listNestedPaths(run, first));
   const started = await flushWrites(onVolume(first));
   const readStopped: Source["readStopped"] = async (reading) => {
     const mounted = first.isBorrowed ? await mount(first.node) : first;

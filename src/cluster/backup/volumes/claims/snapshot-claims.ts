@@ -1,7 +1,7 @@
 import type { HeldVolume } from "../../../../formats/backup/contents.ts";
 import { readBackups } from "../../files/stored-backups.ts";
 import { CastleError } from "../../../../support/errors/castle-error.ts";
-import { isFailure } from "../../../../support/errors/failure.ts";
+import { ignoreFailure, isFailure } from "../../../../support/errors/failure.ts";
 import type { KubernetesApi } from "../../../../clients/kubernetes/api.ts";
 import { interruptible } from "../../../../support/interruptible.ts";
 import type { LiveVolume } from "../point-in-time/live-volume.ts";
@@ -23,7 +23,7 @@ import {
   whileResponding,
 } from "./mounts.ts";
 import type { TemporaryPods } from "./temporary-pods.ts";
-import { inspectContent, measureOwnFiles, RESERVED } from "./volume-content.ts";
+import { inspectContent, listNestedPaths, measureOwnFiles, RESERVED } from "./volume-content.ts";
 import type { BackupPlace } from "../../files/rotated-secrets.ts";
 /** The selected claims that are read through temporary movers. */
 export interface ClaimPlan {
@@ -115,6 +115,7 @@ export async function mountVolume(
     ...mounted,
     binds: user === undefined ? [mounted.via.bind] : [reader.via.bind, mounted.via.bind],
     excluded: RESERVED,
+    nested: await listNestedPaths(run, mounted).catch(ignoreFailure),
     isShare: isFileShare(mounted.volume.spec),
     read: () => snapshotFiles(run, mounted),
     run: (script, args) => runOnVolume(run, reader, script, args),

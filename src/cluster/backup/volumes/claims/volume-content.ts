@@ -125,12 +125,16 @@ export async function inspectContent(
   };
 }
 
+export async function listNestedPaths({ api, signal }: VolumeAccess, mounted: Mounted): Promise<string[]> {
+  return (await listNestedFolders(api, mounted, signal)).map(({ folder }) => folder);
+}
+
 /** A file that the application deletes meanwhile is no error. */
 const MEASURE = `{ find_except '-type f -exec stat -c %s {} +' . "$@" || true; } | awk '{ bytes += $1 } END { printf "%d %.0f", NR, bytes }'`;
 
 /** Counts the files outside the folders of other volumes. Undefined if there are no such folders. */
 export async function measureOwnFiles(access: VolumeAccess, mounted: Mounted): Promise<StoredCopy["own"]> {
-  const except = (await listNestedFolders(access.api, mounted, access.signal)).map(({ folder }) => folder);
+  const except = await listNestedPaths(access, mounted);
   if (except.length === 0) return undefined;
   const [files, bytes] = (await runOnVolume(access, mounted, `${PRELUDE}${MEASURE}`, except)).split(" ");
   return { files: Number(files), bytes: Number(bytes), except };

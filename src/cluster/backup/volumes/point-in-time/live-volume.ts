@@ -13,6 +13,8 @@ export interface LiveVolume extends VolumeLocation {
   readonly binds: readonly Bind[];
   /** The entries of its top folder that `read` leaves out. */
   readonly excluded: readonly string[];
+  /** The folders of other volumes in it. */
+  readonly nested?: readonly string[] | undefined;
   readonly isShare: boolean;
   /** Takes a snapshot of its files, one after the other. */
   readonly read: () => Promise<HeldVolume>;

@@ -66,6 +66,8 @@ export type Capture = Reply<"describe">;
 export interface RequestOptions {
   /** For `begin`: the entries of the top folder that are not backed up. */
   readonly excluded?: readonly string[];
+  /** For `begin`: the folders of other volumes, such as a/b. Their files do not identify this one. */
+  readonly nested?: readonly string[] | undefined;
   /** For `begin`: other machines may write to it. */
   readonly isShare?: boolean;
   /** For `capture`: looks everywhere, and not only where `compare` has found changes. */

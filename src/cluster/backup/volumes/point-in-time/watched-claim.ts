@@ -33,13 +33,15 @@ export class WatchedClaim {
 
   /** From now on, each write counts as a change. Undefined if it has been given up. */
   async begin(): Promise<Reply<"begin"> | undefined> {
-    const { node, binds, excluded, isShare } = this.volume;
-    if (this.#watcher !== undefined) return this.request("begin", { excluded, isShare });
+    const { node, binds, excluded, nested, isShare } = this.volume;
+    if (this.#watcher !== undefined) return this.request("begin", { excluded, nested, isShare });
     let failure = "";
     for (const bind of binds) {
       try {
         const watcher = (this.#watcher = await Watcher.open(this.#pods, node, bind));
-        return await this.volume.whileResponding(() => watcher.request("begin", { excluded, isShare }));
+        return await this.volume.whileResponding(() =>
+          watcher.request("begin", { excluded, nested, isShare }),
+        );
       } catch (error) {
         this.close();
         if (!isFailure(error)) throw error;

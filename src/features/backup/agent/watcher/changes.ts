@@ -92,14 +92,14 @@ function sign(stats: Stats): string {
 /** Undefined if nothing is at the path. @param onFile sees everything but folders */
 export function listFiles(
   volume: Volume,
-  onFile?: (stats: Stats) => void,
+  onFile?: (stats: Stats, path: string) => void,
   path = volume.root,
 ): Listed | undefined {
   // An outdated answer only makes a file count as changed.
   const stats = readStats(path, false);
   if (stats === undefined) return undefined;
   if (!stats.isDirectory()) {
-    onFile?.(stats);
+    onFile?.(stats, path);
     return sign(stats);
   }
   const entries = new Map<string, Listed>();

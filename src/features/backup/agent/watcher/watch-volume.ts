@@ -50,11 +50,13 @@ export class WatchedVolume {
   }
 
   /** A write to a mapped page changes its file's time only if the page was clean, so all are flushed after the listing. */
-  async begin({ excluded = [], isShare = false }: RequestOptions): Promise<Reply<"begin">> {
+  async begin({ excluded = [], nested = [], isShare = false }: RequestOptions): Promise<Reply<"begin">> {
     this.#volume = { ...this.#volume, excluded, isShare };
     this.#compared = undefined;
     const births: Births = { folder: Math.floor(statSync(this.#volume.root).birthtimeMs) };
-    const noteBirth = ({ birthtimeMs }: Stats) => {
+    const others = nested.map((folder) => `${this.#volume.root}/${Buffer.from(folder).toString("latin1")}/`);
+    const noteBirth = ({ birthtimeMs }: Stats, path: string) => {
+      if (others.some((folder) => path.startsWith(folder))) return;
       births.oldest = Math.floor(Math.min(birthtimeMs, births.oldest ?? Infinity));
       births.youngest = Math.floor(Math.max(birthtimeMs, births.youngest ?? 0));
     };
