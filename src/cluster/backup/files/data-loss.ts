@@ -43,8 +43,10 @@ export const hasShrunk = (now: HeldVolume, before: HeldVolume): boolean => isBel
 export function isWiped(now: HeldVolume, before: HeldVolume): boolean {
   const { births, filledAt } = now;
   if (before.files === 0) return false;
+  // A new volume inside it may have taken over all of its files.
+  const isDivided = now.own?.except.some((folder) => before.own?.except.includes(folder) !== true) === true;
   const hasFileFrom = (time = Infinity) =>
-    (before.own ?? before).files < MIN_FILES || (births?.oldest ?? Infinity) <= time;
+    isDivided || (before.own ?? before).files < MIN_FILES || (births?.oldest ?? Infinity) <= time;
   const isSame =
     births === undefined || before.births === undefined
       ? now.disk === before.disk
