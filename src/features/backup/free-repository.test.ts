@@ -22,7 +22,7 @@ async function pruneInVain(line: string, location?: typeof BUCKET) {
     repository: { storage, castle: "fort", key },
     restic,
     env: { PATH: process.env["PATH"] },
-    writer: { cluster: "id", hypervisor: "lab:fort" },
+    writer: "lineage",
     identity: undefined,
     yes: true,
     now: () => new Date(),

@@ -76,7 +76,7 @@ export async function openMomentNode(restic: string) {
     onProgress: () => undefined,
     report: () => undefined,
     skips: () => false,
-    disks: [{ node: "w1", disk: "d1", restored: [] }],
+    disks: [{ node: "w1", disk: "d1", restored: [], filled: new Map<string, number>() }],
     writer: "lineage",
   };
   const runRestic = (...args: string[]) =>

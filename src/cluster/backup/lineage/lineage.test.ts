@@ -80,7 +80,7 @@ describe("a restore", () => {
   it.each([true, false])("on physical machines keeps it only in place: %s", async (isInPlace) => {
     const run = await open(
       { ...HERE, hypervisor: "none" },
-      { ...fortressOnProxmox, hypervisor: { kind: "none" } },
+      { ...fortressOnProxmox, hypervisor: { ...fortressOnProxmox.hypervisor, kind: "none" } },
     );
     expect((await chooseRestoredLineage(run, source, isInPlace)).id).toEqual(isInPlace ? "own" : NEW_ID);
   });
