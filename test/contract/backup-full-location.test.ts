@@ -10,7 +10,6 @@ import {
   command,
   fill,
   listSnapshots,
-  repository,
   root,
   runRestic,
   setUp,
@@ -38,7 +37,6 @@ async function backUpMixedData() {
   const photos = join(root, "w1/volumes/home/photos");
   for (const name of (await readdir(photos)).slice(40)) await rm(join(photos, name));
   await backUp({});
-  await succeed(`backup prune --to ${repository.storage.description} --release home/photos --yes`);
 }
 
 async function mountSmall() {

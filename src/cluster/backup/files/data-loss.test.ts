@@ -178,13 +178,14 @@ describe("isWiped", () => {
   });
 });
 
+const born = (at: number) => ({
+  files: 1_000,
+  bytes: 40 * MIB,
+  births: { folder: 1, oldest: at, youngest: at },
+});
+
 it("a database that has initialized itself again keeps its real copy, until that is restored", async () => {
   const { backUp: takeBackup, listSnapshots, place } = openHistory({ retention: { count: 1, monthly: 0 } });
-  const born = (at: number) => ({
-    files: 1_000,
-    bytes: 40 * MIB,
-    births: { folder: 1, oldest: at, youngest: at },
-  });
   const real = await takeBackup({ held: [born(1_000)] });
   for (const day of [1, 2, 500])
     expect((await takeBackup({ day, held: [born(5_000)] })).losses).toMatchObject([

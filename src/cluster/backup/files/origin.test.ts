@@ -101,6 +101,7 @@ it("with three clusters on one location, only a restore lets the last copy of an
     const disks = new Map<object, ReturnType<typeof createDisk>>();
     // By night.
     const contents: { readonly writer: object; readonly writes: readonly number[] }[] = [];
+    const lost: number[] = [];
     const restoredAt = new Map<object, number>();
     for (const [time, [action, writer, choice]] of actions.entries()) {
       const disk = disks.get(writer) ?? createDisk(-1);
@@ -121,12 +122,13 @@ it("with three clusters on one location, only a restore lets the last copy of an
         const day = time + (action === "fast clock" ? 1000 : 0);
         const { removed, expired } = await history.backUp({ writer, day, held: [{ births, filledAt }] });
         const deleted = [...removed.map((name) => history.names.indexOf(name)), ...expired.map(Number)];
-        expect(deleted.filter((night) => contents[night]?.writer !== writer)).toEqual([]);
+        lost.push(...deleted.filter((night) => contents[night]?.writer !== writer));
         const kept = new Set((await history.listSnapshots()).flatMap((night) => contents[night]?.writes));
         const wanted = expired.map(Number).filter((night) => night >= (restoredAt.get(writer) ?? 0));
-        expect(wanted.filter((night) => contents[night]?.writes.some((one) => !kept.has(one)))).toEqual([]);
+        lost.push(...wanted.filter((night) => contents[night]?.writes.some((one) => !kept.has(one))));
       }
     }
+    expect(lost).toEqual([]);
   };
   await fc.assert(fc.asyncProperty(steps, fc.integer({ min: 1, max: 3 }), check), { numRuns: 50 });
 });
