@@ -14,6 +14,8 @@ import {
   readStoredLineage,
   saveLineage,
 } from "./lineage.ts";
+import { partial } from "../../../../test/fixtures/partial.ts";
+import type { CastleRun } from "../../infrastructure/castle-run.ts";
 
 const hypervisor = nameHypervisor(fortressOnProxmox);
 const HERE: Lineage = {
@@ -28,7 +30,8 @@ const NEW_ID = expect.stringMatching(/^[\da-f]{16}$/);
 async function open(stored: Lineage | undefined, castle: Castle = fortressOnProxmox) {
   const store = memoryStore();
   if (stored !== undefined) await saveLineage(store, stored);
-  return { castle, store };
+  // Without a kubeconfig, no cluster is asked.
+  return partial<CastleRun>({ castle, store });
 }
 
 it("a cluster without a record has the lineage of its earlier backups, and one with a record keeps it", async () => {
@@ -80,7 +83,10 @@ describe("a restore", () => {
   it.each([true, false])("on physical machines keeps it only in place: %s", async (isInPlace) => {
     const run = await open(
       { ...HERE, hypervisor: "none" },
-      { ...fortressOnProxmox, hypervisor: { ...fortressOnProxmox.hypervisor, kind: "none" } },
+      {
+        ...fortressOnProxmox,
+        hypervisor: { kind: "none", hosts: [], datastore: "", imageDatastore: "", bridge: "" },
+      },
     );
     expect((await chooseRestoredLineage(run, source, isInPlace)).id).toEqual(isInPlace ? "own" : NEW_ID);
   });
