@@ -289,9 +289,17 @@ describe.skipIf(!canRunLab)("the files of a backup", () => {
     await sh("rm $SHOP/mail/b");
     await addBackup(8, { held: [await takeSnapshot("mail")] }, onHosts("proxmox:new"));
     await addBackup(9, { held }, onHosts("lab:copy"));
+    // As 0.6.0 recorded a claim that had moved without its data.
+    await writeRecord(createFolderStorage(place), "fort", {
+      ...held[1]!,
+      backup: nameOf(7),
+      taken: onDay(7).toISOString(),
+      origin: addLineage(onHosts("proxmox:old")),
+      awaitedBy: ["shop/mail on proxmox:new"],
+    });
     expect(await list("photos")).toMatchObject({ name: nameOf(7), files: [{ path: "a" }] });
-    expect(await list("mail")).toMatchObject({ name: nameOf(8), files: [] });
-    expect((await run("files", "mail", "--from", place)).stderr).toContain(`add --backup ${nameOf(7)}`);
+    expect(await list("mail")).toMatchObject({ name: nameOf(7), files: [{ path: "b" }] });
+    expect((await run("files", "mail", "--from", place)).stderr).toContain(`add --backup ${nameOf(8)}`);
     expect(await ask("files", "photos", "--backup", nameOf(20))).toMatchObject({
       code: "backup/not-found",
       message: `There is no ${nameOf(20)} in ${place}`,

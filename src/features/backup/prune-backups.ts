@@ -106,9 +106,10 @@ async function planPrune(context: CastleContext, options: PruneOptions) {
   );
   // Earlier releases have left such lists behind, and pruned their snapshots.
   const pruned = new Set(mergeCopies(deleted).map(({ snapshot }) => snapshot));
-  const copies = (await listCopies(storage, castle.name, [...backups, ...deleted])).filter(
-    ({ isMissing, snapshot }) => isMissing !== true || !pruned.has(snapshot),
-  );
+  const copies = (await listCopies(storage, castle.name, [...backups, ...deleted])).flatMap((copy) => {
+    if (!pruned.has(copy.snapshot)) return copy;
+    return copy.isMissing === true ? [] : { ...copy, isDeleted: true };
+  });
   const planWith = (all: readonly StoredCopy[]) =>
     planRetention(backups, { lineage, retention, now: now() }, all);
   const release =

@@ -32,6 +32,8 @@ export interface StoredCopy extends Readonly<z.infer<typeof recordShape>> {
   readonly isMissing?: boolean;
   /** Its backup has another name now, or only its list is left. That list keeps the snapshot. */
   readonly isRenamed?: boolean;
+  /** The owner has deleted the file of its backup, so no tier keeps it. */
+  readonly isDeleted?: boolean;
   /** It did not pass the last verification of its backup. */
   readonly hasFailed?: boolean;
 }

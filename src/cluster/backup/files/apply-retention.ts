@@ -1,3 +1,4 @@
+import { partition } from "es-toolkit";
 import type { HeldVolume } from "../../../formats/backup/contents.ts";
 import type { Retention } from "../../../formats/backup/schedule.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
@@ -32,10 +33,11 @@ export async function checkPlan(
   if (current.length > 0 && inspect !== undefined && removed.length + expired.length > 0)
     await assertReadable(inspect, current);
   if (inspect !== undefined) return plan;
-  const waiting = dropped.filter(
-    ({ snapshot, decision }) => expired.includes(snapshot) && decision !== "released",
+  const ids = new Set(expired);
+  const [waiting, rest] = partition(
+    dropped,
+    ({ snapshot, decision }) => ids.has(snapshot) && decision !== "released",
   );
-  const rest = dropped.filter((copy) => !waiting.includes(copy));
   return { ...plan, records: [...records, ...waiting], dropped: rest, expired: [] };
 }
 

@@ -4,7 +4,7 @@ import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
 import { isLab, type Origin } from "../../../formats/backup/origin.ts";
 import { chooseCopy } from "./choose-copy.ts";
 import { type ListedBackup, listCopies, mergeCopies } from "./copies.ts";
-import { findLost, hasLostMost, isLostIn, isWiped, listLost, nameData, NOT_LOST } from "./data-loss.ts";
+import { findLost, hasLostMost, hasShrunk, isLostIn, isWiped, nameData, NOT_LOST } from "./data-loss.ts";
 import { isMarked, readRecords, removeRecord, writeRecord } from "./kept-copies.ts";
 import { DISTANCE, measureDistance, readAs, type Reader } from "./origin.ts";
 import type { BackupPlace } from "./rotated-secrets.ts";
@@ -40,10 +40,8 @@ export async function markLosses(
         lostIn: writer.lineage,
         isWiped: wiped,
       });
-    const lost = new Set(listLost([current, ...history]));
-    for (const copy of history.filter(
-      (one) => isLostIn(one, writer.lineage) && !one.decision && !lost.has(one),
-    ))
+    const isBack = (one: StoredCopy) => one.isWiped !== true && !hasShrunk(current, one);
+    for (const copy of history.filter((one) => isLostIn(one, writer.lineage) && !one.decision && isBack(one)))
       await writeRecord(storage, castle, { ...copy, ...NOT_LOST });
     const isOpen = before.decision === undefined;
     const shrunk = isOpen && hasLostMost(current, before) ? before : findLost([current, ...history]);

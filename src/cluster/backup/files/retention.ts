@@ -187,7 +187,7 @@ function prepareSelection(backups: readonly StoredBackup[], { retention, now }: 
       if (copy === current || copy === usable[0]) return "last";
       return keptUntil > (copies[0]?.taken ?? "") || keptUntil > now.toISOString()
         ? "earlier-release"
-        : inTiers.has(copy) && "tier";
+        : inTiers.has(copy) && !copy.isDeleted && "tier";
     };
     // The disks that newer snapshots have read, and the snapshots that were restored to those.
     const later = new Set<string | undefined>();
