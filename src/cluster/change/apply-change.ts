@@ -60,7 +60,6 @@ export async function applyChange<P extends ChangePlan, T>(
     await findTalosctl(context, context.castle);
   await trySuccessors(run, agreed.plan);
   await saveOwnKeys(run, agreed.keys);
-  await followHosts(run, effects);
   await saveLiteralsBeforeLoss(run, effects);
   if (change.urgency?.limits === undefined && hasEffect(effects, "shut-down")) {
     const { nodes } = run.castle;
@@ -68,6 +67,7 @@ export async function applyChange<P extends ChangePlan, T>(
     await (isTotal ? recordStop(run) : recordVolumes(run));
   }
   if (agreed.plan.savesLater !== true) await run.save();
+  await followHosts(run, effects);
   if (hasEffect(effects, "delete-etcd")) await recordWipe(run);
   await claims.hold(effects);
 

@@ -1,7 +1,7 @@
 import { uniqBy } from "es-toolkit";
 import { chooseCopy } from "../../cluster/backup/files/choose-copy.ts";
 import type { StoredCopy } from "../../cluster/backup/files/copies.ts";
-import { listLost, nameData, NOT_LOST } from "../../cluster/backup/files/data-loss.ts";
+import { endLoss, listLost, nameData } from "../../cluster/backup/files/data-loss.ts";
 import type { RetentionPlan } from "../../cluster/backup/files/retention.ts";
 import type { ReadBackups } from "../../cluster/backup/find-backups.ts";
 import { isLab } from "../../formats/backup/origin.ts";
@@ -58,7 +58,7 @@ export function planRelease(
   const end = (copy: StoredCopy): StoredCopy =>
     copy.origin?.hypervisor === reader.hypervisor
       ? { ...copy, decision: "released" }
-      : { ...copy, ...NOT_LOST };
+      : endLoss(copy, reader.lineage);
   const lost = claims.flatMap(({ history }) => listLost(history));
   const ended = lost.filter((copy) => !isOwn(copy) && isReleased(copy) && !deleted.includes(copy)).map(end);
   return {

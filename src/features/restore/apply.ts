@@ -1,12 +1,12 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { isFailure } from "../../support/errors/failure.ts";
+import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import { runStep } from "../../support/journal/step.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { writeClusterLineage } from "../../cluster/backup/lineage/cluster-record.ts";
 import { chooseRestoredLineage } from "../../cluster/backup/lineage/lineage.ts";
 import { hasEffect } from "../../cluster/infrastructure/effects.ts";
-import { withApiRetry, withClusterAccess } from "../../cluster/infrastructure/cluster-access.ts";
+import { withClusterAccess } from "../../cluster/infrastructure/cluster-access.ts";
 import { describeConsole } from "../../cluster/infrastructure/console-hint.ts";
 import { readMembers } from "../../cluster/infrastructure/etcd/membership.ts";
 import {
@@ -93,12 +93,13 @@ export async function applyRestore(
       await markRestoreProgress(run, "volumes");
     });
   const hold = async (api: KubernetesApi) => {
-    await withApiRetry(run, () => writeClusterLineage(api, lineage, run.signal));
     await holdRestoredClaims(run, api, source, lost);
     // After the holds have saved the pods, and before the scheduler places any.
     await removeNodes(api, move.gone, run.signal);
     await resumeLeaders(api, run.signal);
     await endFormerElections(api, BigInt(manifest.etcd.revision), run.signal);
+    // A webhook may still be down. The store then says which lineage the restored record has given way to.
+    await writeClusterLineage(api, lineage, run.signal).catch(ignoreFailure);
     // From here on, the holds let any `castle up` finish the claims.
     if (restoreVolumes === undefined) await markRestoreProgress(run, "volumes");
   };

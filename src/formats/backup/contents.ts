@@ -27,10 +27,16 @@ const consistencyShape = z
 export type Consistency = z.infer<typeof consistencyShape>;
 
 export const birthsShape = z
-  .object({ folder: z.int(), oldest: z.int().optional(), youngest: z.int().optional() })
+  .object({
+    folder: z.int(),
+    oldest: z.int().optional(),
+    tenthOldest: z.int().optional(),
+    youngest: z.int().optional(),
+    isRenewed: z.boolean().optional().meta({ description: "The files of the backup before were gone" }),
+  })
   .meta({
     description:
-      "The volume's identity: when its top folder, its oldest file, and its youngest file were created, in Unix milliseconds. Absent if that is unknown",
+      "The volume's identity: when its top folder and its files were created, in Unix milliseconds. Absent if that is unknown",
   });
 
 export type Births = z.infer<typeof birthsShape>;

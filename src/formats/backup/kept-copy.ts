@@ -3,6 +3,7 @@ import { DAY_MS } from "../../support/units.ts";
 import { heldShape } from "./contents.ts";
 import { parseBackupName } from "./file-name.ts";
 import { addLineage, deriveLineage, storedOriginShape } from "./origin.ts";
+import { formatJson } from "./sidecars.ts";
 
 /* NAME.kept, next to the backups, has a file for each snapshot that retention treats differently from its backup. */
 
@@ -14,14 +15,16 @@ const recordShape = heldShape.extend({
   origin: storedOriginShape.transform(addLineage).or(z.undefined()),
   /** The time of the first backup in which the claim had lost this data. */
   lostAt: z.iso.datetime().optional(),
-  /** The lineage of that backup; by default the snapshot's own. */
-  lostIn: z.string().optional(),
+  /** The lineages in which the claim lacks it; by default the snapshot's own. */
+  lostIn: z.array(z.string()).optional(),
   /** The claim was on a new or wiped volume. Otherwise, only the sizes showed the loss. */
   isWiped: z.boolean().optional(),
   /** `replaced`: the owner has restored another copy over this data. `released`: it expires with its backup. */
   decision: z.enum(["replaced", "released"]).optional(),
   /** The claims to which a restore of it has begun, and not ended. */
   awaitedBy: z.array(z.string()).optional(),
+  /** The lineage in which castle has last restored it to its claim. */
+  restoredIn: z.string().optional(),
   /** From `keepAsBefore`. */
   keptUntil: z.iso.datetime().optional(),
 });
@@ -47,6 +50,14 @@ export const keptFolder = (castle: string): string => `${castle}.kept`;
 export const keptFileName = (castle: string, { snapshot }: StoredCopy): string =>
   `${keptFolder(castle)}/${encodeURIComponent(snapshot)}.json`;
 
+/** In `awaitedBy`, it makes 0.6.0 keep the record and its snapshot. That release's schedule runs until the next `castle up`. */
+const KEPT = "kept";
+
+export function formatKeptCopy(copy: StoredCopy): Buffer {
+  const { awaitedBy = [], ...record } = keptCopyShape.parse(copy);
+  return formatJson({ ...record, awaitedBy: [...awaitedBy, KEPT] });
+}
+
 const FOREVER = "9999-01-01T00:00:00.000Z";
 const add90Days = (time: Date | string) => new Date(new Date(time).getTime() + 90 * DAY_MS).toISOString();
 
@@ -60,11 +71,11 @@ function migrate({
   // A slow clock may have dated the shrinking before the snapshot itself.
   const since =
     [shrunkAt ?? taken, parseBackupName(record.backup)?.taken.toISOString() ?? taken].toSorted()[1] ?? taken;
-  const claims = awaitedBy.filter((entry) => !entry.includes(" on "));
+  const claims = awaitedBy.filter((entry) => !entry.includes(" on ") && entry !== KEPT);
   return {
     ...record,
     ...(shrunkAt && { keptUntil: lostAt && decision === "replaced" ? FOREVER : add90Days(since) }),
-    ...(origin && hypervisor && { lostAt: taken, lostIn: deriveLineage({ ...origin, hypervisor }) }),
+    ...(origin && hypervisor && { lostAt: taken, lostIn: [deriveLineage({ ...origin, hypervisor })] }),
     awaitedBy: claims.length === 0 ? undefined : claims,
   };
 }

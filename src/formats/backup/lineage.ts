@@ -11,6 +11,8 @@ export const lineageShape = z.object({
   parent: parentShape.optional(),
   /** Where the machines were when this was written, as in `Origin`. */
   hypervisor: z.string(),
+  /** `castle down` has deleted them. */
+  isDown: z.boolean().optional(),
   /** Of the last backup in any location. */
   counter: z.int().optional(),
   /** The last backup in the usual location. */

@@ -1,5 +1,6 @@
 import { partition } from "es-toolkit";
 import type { HeldVolume } from "../../../formats/backup/contents.ts";
+import { formatKeptCopy } from "../../../formats/backup/kept-copy.ts";
 import type { Retention } from "../../../formats/backup/schedule.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
@@ -81,15 +82,14 @@ export async function applyRetention(
   for (const copy of dropped) if (stored.has(copy.snapshot)) await removeRecord(storage, castle, copy);
   for (const copy of records) {
     const old = stored.get(copy.snapshot);
-    if (!old || (["lostAt", "keptUntil", "decision"] as const).some((key) => old[key] !== copy[key]))
-      await writeRecord(storage, castle, copy);
+    if (!old || !formatKeptCopy(old).equals(formatKeptCopy(copy))) await writeRecord(storage, castle, copy);
   }
   for (const name of names) if (recorded.has(name)) await removeBackup(storage, name);
 }
 
 export const REASON_TEXTS: Readonly<Record<KeptCopy["reason"], string>> = {
   loss: "it is from before a loss",
-  restore: "its restore has not finished",
+  restore: "it was chosen for a restore that has not finished",
   last: "newer backups lack the claim",
   "earlier-release": "newer backups may lack its data",
   tier: "it is the last of its month, week, or day",

@@ -36,24 +36,35 @@ export function hasLostMost(now: HeldVolume, before: HeldVolume): boolean {
 
 export const hasShrunk = (now: HeldVolume, before: HeldVolume): boolean => isBelow(0.9, now, before);
 
+/** Whether the files that the volume had at that time are gone. Of 100, a few may be left, as `rm -rf *` leaves those with a dot. */
+export function lacksFiles(
+  now: HeldVolume,
+  before: HeldVolume,
+  time = before.births?.youngest ?? Infinity,
+): boolean {
+  const { files } = before.own ?? before;
+  // A new volume inside it may have taken over all of its files.
+  const isDivided = now.own?.except.some((folder) => before.own?.except.includes(folder) !== true) === true;
+  const survivor = files >= 10 * MIN_FILES ? now.births?.tenthOldest : now.births?.oldest;
+  return files >= MIN_FILES && !isDivided && (survivor ?? Infinity) > time;
+}
+
 /**
  * Whether the claim is on a new or wiped volume that castle did not fill. A volume is new if it has another top folder,
- * and wiped if none of its files is left. For example, PostgreSQL creates as many files again, but all of them are younger.
+ * and wiped if its files are gone. For example, PostgreSQL creates as many files again, but all of them are younger.
+ * Files that are replaced before every backup, such as hourly dumps, count only the first time.
  */
 export function isWiped(now: HeldVolume, before: HeldVolume): boolean {
   const { births, filledAt } = now;
   if (before.files === 0) return false;
-  // A new volume inside it may have taken over all of its files.
-  const isDivided = now.own?.except.some((folder) => before.own?.except.includes(folder) !== true) === true;
-  const hasFileFrom = (time = Infinity) =>
-    isDivided || (before.own ?? before).files < MIN_FILES || (births?.oldest ?? Infinity) <= time;
+  const isGone = (time?: number) => before.births?.isRenewed !== true && lacksFiles(now, before, time);
   const isSame =
     births === undefined || before.births === undefined
       ? now.disk === before.disk
-      : births.folder === before.births.folder && hasFileFrom(before.births.youngest);
+      : births.folder === before.births.folder && !isGone();
   if (isSame || filledAt === undefined) return !isSame && now.restoredFrom !== before.snapshot;
   const filledMs = (filledAt + 1) * 1000;
-  return births !== undefined && (births.folder > filledMs || !hasFileFrom(filledMs));
+  return births !== undefined && (births.folder > filledMs || isGone(filledMs));
 }
 
 /**
@@ -64,11 +75,25 @@ export function nameData({ claim, source }: Pick<HeldVolume, "claim" | "source">
   return source?.method === "base-backup" ? `database ${claim.replace(/-\d+$/, "")}` : claim;
 }
 
-export const NOT_LOST = { lostAt: undefined, lostIn: undefined, isWiped: undefined };
+function listLacking({ lostAt, lostIn, origin }: StoredCopy): readonly string[] {
+  return lostAt === undefined ? [] : (lostIn ?? (origin ? [origin.lineage] : []));
+}
 
 /** Whether a backup of this lineage has found that the claim had lost the copy's data. */
-export function isLostIn({ lostAt, lostIn, origin }: StoredCopy, lineage: string | undefined): boolean {
-  return lostAt !== undefined && (lostIn ?? origin?.lineage) === lineage;
+export function isLostIn(copy: StoredCopy, lineage = ""): boolean {
+  return listLacking(copy).includes(lineage);
+}
+
+export function addLoss(copy: StoredCopy, lineage: string, time: string): StoredCopy {
+  return { ...copy, lostAt: copy.lostAt ?? time, lostIn: [...new Set([...listLacking(copy), lineage])] };
+}
+
+/** Another lineage may still lack the data, such as the original of a restored copy. */
+export function endLoss(copy: StoredCopy, lineage: string | undefined): StoredCopy {
+  const lostIn = listLacking(copy).filter((one) => one !== lineage);
+  return lostIn.length > 0
+    ? { ...copy, lostIn }
+    : { ...copy, lostAt: undefined, lostIn: undefined, isWiped: undefined };
 }
 
 /** Up to 0.6.0, new cluster secrets started a lineage, so such a copy counts if the claim's volume has its data from there. */

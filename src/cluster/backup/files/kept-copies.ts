@@ -3,6 +3,7 @@ import { parseJson } from "../../../support/json.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { PARALLEL_READS } from "./stored-backups.ts";
 import {
+  formatKeptCopy,
   keptCopyShape,
   type StoredCopy,
   keptFolder,
@@ -24,13 +25,12 @@ export async function readRecords(storage: BackupStorage, castle: string): Promi
 }
 
 /** Whether the snapshot needs a record even while its backup lists it. */
-export function isMarked({ decision, lostAt, awaitedBy, keptUntil }: StoredCopy): boolean {
-  return (decision ?? lostAt ?? awaitedBy ?? keptUntil) !== undefined;
+export function isMarked({ decision, lostAt, awaitedBy, keptUntil, restoredIn }: StoredCopy): boolean {
+  return (decision ?? lostAt ?? awaitedBy ?? keptUntil ?? restoredIn) !== undefined;
 }
 
 export function writeRecord(storage: BackupStorage, castle: string, copy: StoredCopy): Promise<void> {
-  const text = JSON.stringify(keptCopyShape.parse(copy), undefined, 2);
-  return storage.write(keptFileName(castle, copy), Buffer.from(`${text}\n`));
+  return storage.write(keptFileName(castle, copy), formatKeptCopy(copy));
 }
 
 export function removeRecord(storage: BackupStorage, castle: string, copy: StoredCopy): Promise<void> {

@@ -4,7 +4,18 @@ import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
 import { isLab, type Origin } from "../../../formats/backup/origin.ts";
 import { chooseCopy } from "./choose-copy.ts";
 import { type ListedBackup, listCopies, mergeCopies } from "./copies.ts";
-import { findLost, hasLostMost, hasShrunk, isLostIn, isWiped, nameData, NOT_LOST } from "./data-loss.ts";
+import {
+  addLoss,
+  endLoss,
+  findLost,
+  hasLostMost,
+  hasShrunk,
+  isLostIn,
+  isWiped,
+  lacksFiles,
+  listLost,
+  nameData,
+} from "./data-loss.ts";
 import { isMarked, readRecords, removeRecord, writeRecord } from "./kept-copies.ts";
 import { DISTANCE, measureDistance, readAs, type Reader } from "./origin.ts";
 import type { BackupPlace } from "./rotated-secrets.ts";
@@ -15,40 +26,72 @@ import { readBackups } from "./stored-backups.ts";
 /**
  * Compares each volume of a new backup with the claim's earlier copies. Call this before the backup is stored, because
  * the next one is compared with this one.
+ * @returns its volumes, with `isRenewed`
  */
 export async function markLosses(
   { storage, castle }: BackupPlace,
   backup: ListedBackup & { readonly origin: Origin },
   copies: readonly StoredCopy[],
-): Promise<void> {
+): Promise<HeldVolume[]> {
   const { origin: writer, volumes } = backup;
   const reader = readAs(writer);
+  // After a second move, the lost data is in the lineage before the parent.
+  const isAncestor = (copy: StoredCopy, origin: Origin) =>
+    measureDistance(origin, reader) <= DISTANCE.parent ||
+    (origin.lineage !== writer.parent?.lineage && isLostIn(copy, writer.parent?.lineage));
   // A lab only rehearses with the backups of real hosts.
   const earlier = copies.filter(
-    ({ origin }) =>
-      origin && measureDistance(origin, reader) <= DISTANCE.parent && isLab(origin) === isLab(writer),
+    (copy) =>
+      copy.origin && !copy.isMissing && isAncestor(copy, copy.origin) && isLab(copy.origin) === isLab(writer),
   );
-  for (const current of mergeCopies([backup])) {
-    const { history: all = [] } = chooseCopy(earlier, reader, current) ?? {};
-    const history = all.filter((one) => nameData(one) === nameData(current) && one.isMissing !== true);
+  const held: HeldVolume[] = [];
+  for (const volume of volumes?.held ?? []) {
+    const current = { ...volume, backup: backup.name, taken: backup.taken.toISOString(), origin: writer };
+    const history = (chooseCopy(earlier, reader, current)?.history ?? []).filter(
+      (one) => nameData(one) === nameData(current),
+    );
+    for (const copy of compareCopies(current, history, volumes?.restored))
+      await writeRecord(storage, castle, copy);
     const [before] = history;
-    if (before === undefined) continue;
-    const mark = (copy: StoredCopy, wiped?: boolean) =>
-      writeRecord(storage, castle, {
-        ...copy,
-        lostAt: current.taken,
-        lostIn: writer.lineage,
-        isWiped: wiped,
-      });
-    const isBack = (one: StoredCopy) => one.isWiped !== true && !hasShrunk(current, one);
-    for (const copy of history.filter((one) => isLostIn(one, writer.lineage) && !one.decision && isBack(one)))
-      await writeRecord(storage, castle, { ...copy, ...NOT_LOST });
-    const isOpen = before.decision === undefined;
-    const shrunk = isOpen && hasLostMost(current, before) ? before : findLost([current, ...history]);
-    if (isOpen && isWiped(current, before) && volumes?.restored?.includes(before.snapshot) !== true)
-      await mark(before, true);
-    else if (shrunk !== undefined && !isLostIn(shrunk, writer.lineage)) await mark(shrunk);
+    const isRenewed =
+      before?.births &&
+      before.filledAt === volume.filledAt &&
+      !isRestored(current, before) &&
+      lacksFiles(volume, before);
+    held.push(isRenewed && volume.births ? { ...volume, births: { ...volume.births, isRenewed } } : volume);
   }
+  return held;
+}
+
+function isRestored({ origin }: StoredCopy, { restoredIn }: StoredCopy): boolean {
+  return restoredIn !== undefined && restoredIn === origin?.lineage;
+}
+
+/** The earlier copies whose loss begins or ends with this one. @param restored as in the backup's list of volumes */
+function compareCopies(
+  current: StoredCopy & { readonly origin: Origin },
+  history: readonly StoredCopy[],
+  restored: readonly string[] = [],
+): readonly StoredCopy[] {
+  const [before] = history;
+  if (before === undefined) return [];
+  const { lineage } = current.origin;
+  // The claim's mark says when it was filled, unless another etcd has taken that mark away.
+  const isMarkLost = current.source !== undefined && current.restoredFrom !== before.snapshot;
+  const isFilled = restored.includes(before.snapshot) || (isMarkLost && isRestored(current, before));
+  const identified = history.find(({ births }) => births !== undefined) ?? before;
+  const wiped = [before, identified].find((copy) => !isFilled && !copy.decision && isWiped(current, copy));
+  const shrunk = !before.decision && hasLostMost(current, before) ? before : findLost([current, ...history]);
+  const isBack = (copy: StoredCopy) => copy.isWiped !== true && !hasShrunk(current, copy);
+  // A lineage's first backup takes over the losses that were reported when it started.
+  const inherited = before.origin?.lineage === lineage ? [] : listLost(history);
+  return history.flatMap((copy) => {
+    if (copy === wiped) return { ...addLoss(copy, lineage, current.taken), isWiped: true };
+    if (isLostIn(copy, lineage)) return !copy.decision && isBack(copy) ? endLoss(copy, lineage) : [];
+    return copy === shrunk || (copy.lostAt && inherited.includes(copy))
+      ? addLoss(copy, lineage, current.taken)
+      : [];
+  });
 }
 
 /**
@@ -66,9 +109,8 @@ export async function markRestored(
   const all = mergeCopies(backups, copies);
   for (const source of all.filter(({ snapshot }) => restored.some((one) => one.snapshot === snapshot))) {
     const isSource = ({ snapshot }: StoredCopy) => snapshot === source.snapshot;
-    const current = { ...source, ...(isLostIn(source, reader.lineage) && NOT_LOST), decision: undefined };
-    if (!copies.some(isSource) || (source.decision ?? source.lostAt) !== undefined)
-      await writeRecord(storage, castle, current);
+    const current = { ...endLoss(source, reader.lineage), decision: undefined, restoredIn: reader.lineage };
+    await writeRecord(storage, castle, current);
     const { history = [] } = chooseCopy(mergeCopies([], [...copies, current]), reader, source) ?? {};
     const index = history.findIndex(isSource);
     for (const copy of history.slice(0, Math.max(index, 0)))

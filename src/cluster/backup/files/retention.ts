@@ -175,7 +175,8 @@ function prepareSelection(backups: readonly StoredBackup[], { retention, now }: 
   return (copies: readonly StoredCopy[]) => {
     const history = rankCopies(copies);
     const [current] = history;
-    const usable = history.filter((one) => !one.isMissing && !one.hasFailed && one.decision === undefined);
+    const usable = copies.filter((one) => !one.isMissing && !one.hasFailed && one.decision !== "released");
+    const intact = usable.find(({ decision }) => decision === undefined);
     const inTiers = new Set(keepsAll(retention) ? copies : tiers.flatMap((select) => select(usable)));
     const lost = listLost(history);
     const lostAt = lost.reduce((latest, { lostAt: at = "" }) => (at > latest ? at : latest), "");
@@ -184,7 +185,7 @@ function prepareSelection(backups: readonly StoredBackup[], { retention, now }: 
       if (copy.decision === "released") return false;
       if (copy.lostAt !== undefined || beforeLoss.has(copy) || copy.taken < lostAt) return "loss";
       if (copy.awaitedBy !== undefined) return "restore";
-      if (copy === current || copy === usable[0]) return "last";
+      if (copy === current || copy === intact) return "last";
       return keptUntil > (copies[0]?.taken ?? "") || keptUntil > now.toISOString()
         ? "earlier-release"
         : inTiers.has(copy) && !copy.isDeleted && "tier";

@@ -57,7 +57,8 @@ export interface NewBackup {
 /** Gives the backup its place in the order, and writes its file: only with that does it exist. Then older ones expire. */
 export async function storeBackup(run: StoreRun, backup: NewBackup): Promise<WrittenBackup> {
   const { storage, report, recipient, lineage } = run;
-  const { name, draft, volumes } = backup;
+  const { name, draft } = backup;
+  let { volumes } = backup;
   const { castle, cluster, taken } = draft.manifest;
   const place = { storage, castle };
   const catalog = await openCatalog(storage, castle);
@@ -70,14 +71,17 @@ export async function storeBackup(run: StoreRun, backup: NewBackup): Promise<Wri
   const isReplaced = volumes?.save?.isReplaced === true;
   if (volumes !== undefined && volumes.held.length > 0 && !isReplaced) {
     const { copies } = await readLocation(place);
-    await markLosses(place, { name, taken: new Date(taken), origin, volumes }, copies);
+    volumes = {
+      ...volumes,
+      held: await markLosses(place, { name, taken: new Date(taken), origin, volumes }, copies),
+    };
   }
   let fileKey: Secret | undefined;
   const step = { id: "keep", title: `Backup stored in ${storage.description}` };
   const { bytes } = await runStep(report, step, async () => {
     const manifest = { ...draft.manifest, volumes };
     const sealed = await sealBackup({ ...draft, manifest }, recipient, (key) => (fileKey = key));
-    const isPinned = isReplaced && volumes.held.length > 0;
+    const isPinned = isReplaced && volumes?.held[0] !== undefined;
     for (const [file, content] of formatSidecars(name, { ...origin, isPinned }, volumes))
       await storeVerified(storage, file, content);
     await storeVerified(storage, name, sealed);

@@ -1,12 +1,11 @@
 import { randomBytes } from "node:crypto";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
-import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { known } from "../../../spec/known.ts";
 import { readReplaceableRecord } from "../../../clients/secrets/record.ts";
 import type { SecretStore } from "../../../clients/secrets/store.ts";
 import { clusterIdentity } from "../../../clients/talos/cluster-identity.ts";
 import { type Lineage, lineageShape } from "../../../formats/backup/lineage.ts";
-import { deriveLineage, nameHypervisor, type Origin } from "../../../formats/backup/origin.ts";
+import { deriveLineage, isLab, nameHypervisor, type Origin } from "../../../formats/backup/origin.ts";
 import { controlPlanes } from "../../../spec/control-planes.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { Secret } from "../../../support/secret.ts";
@@ -16,7 +15,6 @@ import { type Effect, hasEffect, selectAffected } from "../../infrastructure/eff
 import { readBundles } from "../../infrastructure/generation.ts";
 import type { Reader } from "../files/origin.ts";
 import { readClusterLineage, writeClusterLineage } from "./cluster-record.ts";
-import { findStaleLocation } from "./stale-location.ts";
 
 /* The running cluster knows its lineage. The secret store answers while it is down, and for a new etcd. */
 
@@ -55,7 +53,23 @@ export async function recallLineage(run: RecallRun): Promise<RecalledLineage> {
     own: await readClusterLineage(api, signal),
   });
   const found = await queryRunningCluster(run, read).catch(ignoreFailure);
-  return { lineage: found?.own ?? (await readLineage(run)), responds: found !== undefined };
+  return { lineage: await reconcileLineage(run, found?.own), responds: found !== undefined };
+}
+
+/** The cluster's own record counts, unless it has come with a restored etcd, and the restore has started another lineage. */
+async function reconcileLineage(run: LineageRun, own: Lineage | undefined): Promise<Lineage | undefined> {
+  const [stored, hypervisor] = [await readLineage(run), nameHypervisor(run.castle)];
+  if (own === undefined || stored?.parent === undefined || stored.id === own.id) return own ?? stored;
+  const isRestored = stored.parent.lineage === own.id || own.hypervisor !== hypervisor;
+  return isRestored && stored.hypervisor === hypervisor ? stored : own;
+}
+
+/** Whether new machines for this castle.yaml cannot have earlier ones of the lineage running beside them. */
+export function isAlone({ castle }: Pick<CastleRun, "castle">, lineage: Lineage): boolean {
+  const hypervisor = nameHypervisor(castle);
+  return (
+    lineage.hypervisor === hypervisor || (lineage.isDown === true && isLab(lineage) === isLab({ hypervisor }))
+  );
 }
 
 /** @param recalled by default the store's */
@@ -74,15 +88,21 @@ export function startLineage(
 
 /**
  * Call this before a change. If castle.yaml names other hosts than the record, the machines tell why: the cluster has them
- * already if only the endpoint has changed. If they are all new, the former ones may still run, so a lineage starts.
+ * already if only the endpoint has changed. If they are all new, a lineage starts, unless castle has deleted the former ones.
  */
 export async function followHosts(run: WritingRun, effects: readonly Effect[]): Promise<void> {
   const [stored, hypervisor] = [await readStoredLineage(run.store), nameHypervisor(run.castle)];
-  if (stored === undefined || stored.hypervisor === hypervisor || hasEffect(effects, "restore-etcd")) return;
+  if (stored === undefined || hasEffect(effects, "restore-etcd")) return;
   const planes = controlPlanes(run.castle);
-  const isNew =
-    selectAffected(planes, effects, "join").length === planes.length && !hasEffect(effects, "delete-etcd");
-  await saveLineage(run.store, isNew ? startLineage(run, { lineage: stored.id }) : { ...stored, hypervisor });
+  const affectsAll = (kind: "join" | "delete-machine") =>
+    selectAffected(planes, effects, kind).length === planes.length;
+  const isDown = (affectsAll("delete-machine") && !affectsAll("join")) || undefined;
+  if (stored.hypervisor === hypervisor && stored.isDown === isDown) return;
+  const isNew = affectsAll("join") && !hasEffect(effects, "delete-etcd") && !isAlone(run, stored);
+  await saveLineage(
+    run.store,
+    isNew ? startLineage(run, { lineage: stored.id }) : { ...stored, hypervisor, isDown },
+  );
 }
 
 /**
@@ -100,31 +120,19 @@ export async function chooseRestoredLineage(
     ? await queryRunningCluster(run, readClusterLineage).catch(ignoreFailure)
     : undefined;
   const own = running ? { ...running, hypervisor } : await readLineage(run);
-  const isSame =
-    own?.id === source.lineage && own.hypervisor === hypervisor && (isInPlace || hypervisor !== "none");
-  const lineage = isSame ? own : startLineage(run, { lineage: source.lineage, counter: source.counter ?? 0 });
+  const isSame = own?.id === source.lineage && isAlone(run, own) && (isInPlace || hypervisor !== "none");
+  const lineage = isSame
+    ? { ...own, hypervisor, isDown: undefined }
+    : startLineage(run, { lineage: source.lineage, counter: source.counter ?? 0 });
   await saveLineage(run.store, lineage);
   return lineage;
 }
 
-/**
- * The schedule's Job cannot write to the store, so this copies the cluster's lineage there.
- * @param confirmed a location that is new for the schedule. It need not have the last backup
- */
-export async function prepareSchedule(
-  run: CastleRun,
-  api: KubernetesApi,
-  confirmed: BackupStorage | undefined,
-): Promise<void> {
-  const { castle, store, report, signal } = run;
-  const own = known((await readClusterLineage(api, signal)) ?? (await readLineage(run)));
-  const stale = confirmed && (await findStaleLocation({ storage: confirmed, castle: castle.name }, own));
-  const lineage = { ...own, hypervisor: nameHypervisor(castle), ...(stale && { last: undefined }) };
-  if (stale !== undefined) {
-    const hint = "the earlier backups stay where they are; --from PLACE reads them";
-    report({ type: "warning", message: `${stale.message}. New backups go there all the same`, hint });
-    await writeClusterLineage(api, lineage, signal);
-  }
-  if (stale !== undefined || (await readStoredLineage(store))?.id !== lineage.id)
-    await saveLineage(store, lineage);
+/** The schedule's Job can neither read nor write the store, so this gives the store and the cluster the same lineage. */
+export async function syncLineage(run: CastleRun, api: KubernetesApi): Promise<Lineage> {
+  const own = await readClusterLineage(api, run.signal);
+  const lineage = { ...known(await reconcileLineage(run, own)), hypervisor: nameHypervisor(run.castle) };
+  if (own !== undefined && own.id !== lineage.id) await writeClusterLineage(api, lineage, run.signal);
+  if ((await readStoredLineage(run.store))?.id !== lineage.id) await saveLineage(run.store, lineage);
+  return lineage;
 }

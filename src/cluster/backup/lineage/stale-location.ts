@@ -26,6 +26,12 @@ export async function findStaleLocation(
   const isSamePlace = place === storage.description;
   return new CastleError("backup/stale-location", {
     message: `${storage.description} lacks the cluster's last backup, ${name}${isSamePlace ? "" : `, which was written to ${place}`}`,
-    hint: `${isSamePlace ? "mount its share or disk, or use the computer that has that backup" : "set backup.to to that location, or copy its contents here"}. To go on in this location without it: castle backup --new-location`,
+    hint: `${isSamePlace ? "mount its share or disk, or use the computer that has that backup" : "set backup.to to that location, or copy its contents here"}. To go on in this location without it: castle backup --new-location${isSamePlace ? "" : ", and castle up for a schedule"}`,
   });
+}
+
+/** @throws CastleError backup/stale-location */
+export async function assertNotStale(place: BackupPlace, lineage: Lineage | undefined): Promise<void> {
+  const stale = await findStaleLocation(place, lineage);
+  if (stale !== undefined) throw stale;
 }

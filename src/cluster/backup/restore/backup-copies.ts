@@ -6,9 +6,16 @@ import { authenticate, listCopies, readLocation } from "../files/copies.ts";
 import { endWaiting, markRestored } from "../files/mark-copies.ts";
 import { selectBackups } from "../files/newest-backups.ts";
 import { describeForeign, isSelectable, readAs, type Reader } from "../files/origin.ts";
-import { nameHypervisor, type Origin, readOrigin } from "../../../formats/backup/origin.ts";
-import { readLineage, readReader, type RecallRun, recallLineage, startLineage } from "../lineage/lineage.ts";
-import { findStaleLocation } from "../lineage/stale-location.ts";
+import { type Origin, readOrigin } from "../../../formats/backup/origin.ts";
+import {
+  isAlone,
+  readLineage,
+  readReader,
+  type RecallRun,
+  recallLineage,
+  startLineage,
+} from "../lineage/lineage.ts";
+import { assertNotStale } from "../lineage/stale-location.ts";
 import { createSnapshotApi } from "../../../clients/etcd/objects.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import { isReplaced, readBackups } from "../files/stored-backups.ts";
@@ -117,13 +124,12 @@ export async function listUsualCopies(
     ? await recallLineage(run)
     : { lineage: await readLineage({ castle, store }) };
   // `followHosts` starts this lineage unless the machines turn out to exist.
-  const isElsewhere = !responds && lineage !== undefined && lineage.hypervisor !== nameHypervisor(castle);
+  const isElsewhere = !responds && lineage !== undefined && !isAlone(context, lineage);
   const reader = await readReader(
     { castle, store },
     isElsewhere ? startLineage({ castle }, { lineage: lineage.id }) : lineage,
   );
-  const stale = await findStaleLocation({ storage, castle: castle.name }, lineage);
-  if (stale !== undefined) throw stale;
+  await assertNotStale({ storage, castle: castle.name }, lineage);
   return listOwnCopies(context, store, storage, reader);
 }
 

@@ -1,7 +1,7 @@
 import { addStoredAccess } from "../location/access.ts";
 import { listWithinTimeout } from "../find-backups.ts";
 import { recallLineage } from "../lineage/lineage.ts";
-import { findStaleLocation } from "../lineage/stale-location.ts";
+import { assertNotStale } from "../lineage/stale-location.ts";
 import { openBackupStorage } from "../open-storage.ts";
 import { assertAccepted, locateUsualFolder } from "../location/folder.ts";
 import type { CastleContext } from "../../context/context.ts";
@@ -156,11 +156,7 @@ async function checkLocation(given: CastleContext, run: CastleRun): Promise<Obst
     };
   const storage = openBackupStorage(context);
   const [foreign] = await collectProblems(async () => {
-    const stale = await findStaleLocation(
-      { storage, castle: castle.name },
-      (await recallLineage(run)).lineage,
-    );
-    if (stale !== undefined) throw stale;
+    await assertNotStale({ storage, castle: castle.name }, (await recallLineage(run)).lineage);
     await resolveRecipients(context, store, storage);
   });
   return foreign && toObstacle(foreign);

@@ -11,6 +11,7 @@ import { readInventory } from "../../volumes/inventory.ts";
 import { type Bind, runInMover } from "../../volumes/mover.ts";
 import { listPersistentVolumes, selectByClaim } from "../../volumes/persistent-volumes.ts";
 import type { Births, HeldVolume, SavedClaim } from "../../../formats/backup/contents.ts";
+import { nameFolder } from "../volumes/backup-lock.ts";
 import { describeClaim } from "../volumes/claims/checked-mark.ts";
 import { assertOutsideKubelet, type Mounted, mountClaim, runOnVolume } from "../volumes/claims/mounts.ts";
 import {
@@ -80,7 +81,7 @@ async function openDiskFolder(run: ClaimRun, name: string): Promise<Source | und
     ...(await takeSnapshot(reading, folder, [...flags, volumePath(claim)])),
     disk,
     births,
-    filledAt: filled?.get(name),
+    filledAt: filled?.get(nameFolder(claim)),
     diskBytes: folder.bytes,
   });
   const started = await flushWrites(onDisk);

@@ -1,10 +1,11 @@
 import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
+import type { Lineage } from "../../../formats/backup/lineage.ts";
 import { deriveLineage } from "../../../formats/backup/origin.ts";
 import type { StoreRun, WrittenBackup } from "../files/store-backup.ts";
 import { readClusterLineage, writeClusterLineage } from "../lineage/cluster-record.ts";
-import { findStaleLocation } from "../lineage/stale-location.ts";
+import { assertNotStale } from "../lineage/stale-location.ts";
 import { createS3Storage, parseS3Address } from "../../../clients/storage/s3/s3.ts";
 import { parseSftpAddress } from "../../../clients/storage/sftp/address.ts";
 import { createSftpStorage } from "../../../clients/storage/sftp/sftp.ts";
@@ -91,10 +92,10 @@ async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<Wr
     /\((v.+)\)/.exec((await readNodeInfo(run, node.name)).osImage) ?? [];
   const storage = await openStorage(run, settings);
   const { castle, cluster } = settings.manifest;
-  const given = settings.lineage ?? { id: deriveLineage({ cluster, hypervisor }) };
+  const given: Lineage = settings.lineage ?? { id: deriveLineage({ cluster, hypervisor }), hypervisor };
   const lineage = { ...((await readClusterLineage(api, signal)) ?? given), hypervisor };
-  const stale = await findStaleLocation({ storage, castle }, lineage);
-  if (stale !== undefined) throw stale;
+  // `castle up` has chosen this location, so a backup that has gone to another one does not stop the schedule.
+  if (lineage.last?.place === storage.description) await assertNotStale({ storage, castle }, lineage);
   const remember: StoreRun["remember"] = (last) =>
     warnOnFailure(report, writeClusterLineage(api, { ...lineage, counter: last.counter, last }, signal));
   const manifest = {

@@ -27,7 +27,8 @@ import {
   readSavedProtection,
   replaceRecipients,
 } from "../take/protection.ts";
-import { prepareSchedule } from "../lineage/lineage.ts";
+import { syncLineage } from "../lineage/lineage.ts";
+import { assertNotStale } from "../lineage/stale-location.ts";
 import type { Protection } from "../../../formats/backup/schedule.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { hasEffect } from "../../infrastructure/effects.ts";
@@ -155,9 +156,9 @@ async function updateSchedule(
       const recipient = await (before === undefined
         ? resolveRecipients(context, store, storage)
         : agreeOnRecipients(context, run, before, identity));
-      await withApiRetry(run, () =>
-        prepareSchedule(edited, api, before?.place === backup.to ? undefined : storage),
-      );
+      const lineage = await withApiRetry(run, () => syncLineage(edited, api));
+      if (before?.place !== backup.to)
+        await warnOnFailure(report, assertNotStale({ storage, castle: name }, lineage));
       await withApiRetry(run, () => installSchedule(edited, api, { spec, recipient, access, volumesKey }));
       // The cluster cannot decrypt earlier backups to find out whether they are its own.
       if (checked !== undefined) await warnOnFailure(report, describeBackups(context, access, identity));

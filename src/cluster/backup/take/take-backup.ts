@@ -6,7 +6,7 @@ import type { Retention } from "../../../formats/backup/schedule.ts";
 import { resolveRetention, type RetentionKeys } from "../files/retention.ts";
 import { writeClusterLineage } from "../lineage/cluster-record.ts";
 import { readStoredLineage, recallLineage, saveLineage } from "../lineage/lineage.ts";
-import { findStaleLocation } from "../lineage/stale-location.ts";
+import { assertNotStale } from "../lineage/stale-location.ts";
 import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
 import { warnOnFailure } from "../../../support/journal/step.ts";
 import { known } from "../../../spec/known.ts";
@@ -114,8 +114,7 @@ async function checkTarget(context: CastleContext, run: TargetRun) {
   const place = { store, storage, castle: castle.name, report };
   const { responds, ...recalled } = await recallLineage(run);
   const lineage = { ...known(recalled.lineage), hypervisor: nameHypervisor(castle) };
-  const stale = run.isUsual && !run.newLocation && (await findStaleLocation(place, lineage));
-  if (stale) throw stale;
+  if (run.isUsual && !run.newLocation) await assertNotStale(place, lineage);
   const recipient = await resolveRecipients(context, store, storage);
   const retention = run.save === undefined ? await resolveSafeRetention(place, run.retention) : {};
   return { lineage, responds, recipient, retention };

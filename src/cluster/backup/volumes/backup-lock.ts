@@ -5,8 +5,14 @@ import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import type { Exec } from "../../../clients/kubernetes/pod-exec.ts";
 import { abortAfter } from "../../../support/abort-after.ts";
+import { sha256 } from "../../../support/sha256.ts";
 import { tryPoll } from "../../../support/poll.ts";
-import { STORAGE_NAMESPACE, type VolumeLocation } from "../../../manifests/platform/storage/layout.ts";
+import {
+  type Claim,
+  formatClaim,
+  STORAGE_NAMESPACE,
+  type VolumeLocation,
+} from "../../../manifests/platform/storage/layout.ts";
 import { assertSucceeded, openInMover, runInMover } from "../../volumes/mover.ts";
 
 interface LockedDisk {
@@ -15,7 +21,7 @@ interface LockedDisk {
   readonly disk: string;
   /** The snapshots that 0.6.0 or an earlier release has restored to it. */
   readonly restored: readonly string[];
-  /** When castle last filled each folder, in Unix seconds, by NAMESPACE/CLAIM. */
+  /** When castle last filled each folder, in Unix seconds, by `nameFolder`. */
   readonly filled: ReadonlyMap<string, number>;
 }
 
@@ -33,8 +39,11 @@ const LOCK = { namespace: STORAGE_NAMESPACE, name: "backup" };
  */
 const HOLD = `[ -L disk-id ] || ln -s "$1" disk-id || true; echo $(readlink disk-id || echo "$1") $(ls restored 2>/dev/null); cat`;
 
+/** A namespace and a claim together may be too long for a file name. */
+export const nameFolder = (claim: Claim): string => sha256(formatClaim(claim)).slice(0, 32);
+
 /**
- * Records as restored/NAMESPACE_CLAIM_SECONDS that castle has written the claim's new folder, so that the next backup does
+ * Records as restored/NAME_SECONDS that castle has written the claim's new folder, so that the next backup does
  * not report that as a loss. Call this just before the folder is put in place. A failure only leaves that report.
  */
 export async function markFilled(
@@ -43,9 +52,7 @@ export async function markFilled(
   signal: AbortSignal,
 ): Promise<void> {
   const script = 'mkdir -p restored; rm -f "restored/$1"*; : >"restored/$1$(date +%s)"';
-  await runInMover(api, { node, script, args: [`${claim.namespace}_${claim.name}_`], signal }).catch(
-    ignoreFailure,
-  );
+  await runInMover(api, { node, script, args: [`${nameFolder(claim)}_`], signal }).catch(ignoreFailure);
 }
 
 /** Waits until each node's mover runs a command, because a pod's status is stale after a restart. A timeout is no error. */
@@ -84,9 +91,7 @@ export async function lockDisks(
       else {
         const [disk = "", ...entries] = line.value.split(" ");
         const marks = entries.map((entry) => entry.split("_"));
-        const filled = new Map(
-          marks.map(([namespace, name, time]) => [`${namespace}/${name}`, Number(time)]),
-        );
+        const filled = new Map(marks.map(([name = "", time]) => [name, Number(time)]));
         disks.push({ node, disk, filled, restored: entries.filter((entry) => !entry.includes("_")) });
       }
     } catch (error) {

@@ -3,6 +3,7 @@ import { type Inventory, readInventory, type VolumeFolder } from "../../volumes/
 import { runInMover } from "../../volumes/mover.ts";
 import { listPersistentVolumes } from "../../volumes/persistent-volumes.ts";
 import type { HeldVolume } from "../../../formats/backup/contents.ts";
+import { nameFolder } from "./backup-lock.ts";
 import { HOST } from "./claims/temporary-pods.ts";
 import type { LiveVolume } from "./point-in-time/live-volume.ts";
 import { type SnapshotRun, type Snapshots, takeSnapshot } from "./take-snapshot.ts";
@@ -26,7 +27,7 @@ export async function findDiskFolders(run: SnapshotRun): Promise<DiskFolders> {
     volumes: disks.flatMap(({ node, disk, filled }) =>
       sources
         .filter((folder) => folder.node === node && !run.skips(formatClaim(folder.claim)))
-        .map((folder) => openFolder(run, folder, { disk, filledAt: filled.get(formatClaim(folder.claim)) })),
+        .map((folder) => openFolder(run, folder, { disk, filledAt: filled.get(nameFolder(folder.claim)) })),
     ),
     missing: missing.filter(({ claim }) => claim === undefined || !run.skips(claim)),
   };

@@ -1,3 +1,4 @@
+import { once } from "es-toolkit";
 import type { BackupDraft } from "../files/archive.ts";
 import type { BackupVolumes } from "../../../formats/backup/contents.ts";
 import { backupFileName } from "../../../formats/backup/file-name.ts";
@@ -105,11 +106,17 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
     await releaseHolds(api, leftovers, signal);
     const backup = { name, draft: described, volumes: { ...volumes, ...surveyed } };
     if (node === undefined) return storeBackup(target, backup);
-    const inspect: InspectRepository = (args) =>
-      runRestic(api, { repository, node, via, args, discardsOutput: true, signal });
+    // Damage that only the reread finds must also stop the deletion of older backups.
+    const reread = once(
+      async () => void (cluster.rereads === true && (await rereadData(session, node, target))),
+    );
+    const inspect: InspectRepository = async (args) => {
+      if (args[0] === "check") await reread();
+      return runRestic(api, { repository, node, via, args, discardsOutput: true, signal });
+    };
     const written = await storeBackup(target, { ...backup, inspect });
     await pruneRepository(target, session, node, written.expired);
-    if (cluster.rereads === true) await rereadData(session, node, target);
+    await reread();
     return written;
   };
   try {

@@ -1,6 +1,5 @@
 import { execFileSync } from "node:child_process";
 import { lstatSync, readlinkSync, statfsSync, type Stats, statSync } from "node:fs";
-import type { Births } from "../../../../formats/backup/contents.ts";
 import { setTimeout as delay } from "node:timers/promises";
 import type {
   ChangedEntry,
@@ -53,14 +52,15 @@ export class WatchedVolume {
   async begin({ excluded = [], nested = [], isShare = false }: RequestOptions): Promise<Reply<"begin">> {
     this.#volume = { ...this.#volume, excluded, isShare };
     this.#compared = undefined;
-    const births: Births = { folder: Math.floor(statSync(this.#volume.root).birthtimeMs) };
     const others = nested.map((folder) => `${this.#volume.root}/${Buffer.from(folder).toString("latin1")}/`);
+    const times: number[] = [];
     const noteBirth = ({ birthtimeMs }: Stats, path: string) => {
-      if (others.some((folder) => path.startsWith(folder))) return;
-      births.oldest = Math.floor(Math.min(birthtimeMs, births.oldest ?? Infinity));
-      births.youngest = Math.floor(Math.max(birthtimeMs, births.youngest ?? 0));
+      if (!others.some((folder) => path.startsWith(folder))) times.push(birthtimeMs);
     };
+    const folder = Math.floor(statSync(this.#volume.root).birthtimeMs);
     this.#listed = listFiles(this.#volume, noteBirth) ?? "";
+    const sorted = Float64Array.from(times, Math.floor).sort();
+    const births = { folder, oldest: sorted[0], tenthOldest: sorted[9], youngest: sorted.at(-1) };
     await this.#waitForTick();
     execFileSync("sync", ["-f", this.#volume.root]);
     const isSmb = SMB_TYPES.has(statfsSync(this.#volume.root).type >>> 0);
