@@ -155,6 +155,18 @@ describe("isWiped", () => {
     ["all files are new", true, { births: newFiles }],
     ["no file is left", true, { files: 0, births: { folder: 1_000 } }],
     ["all of nine files are new", false, { births: newFiles }, { files: 9 }],
+    [
+      "one of 100 files is left",
+      true,
+      { births: { ...newFiles, oldest: 9_000, tenthOldest: 60_000 } },
+      { files: 100 },
+    ],
+    [
+      "ten of 100 files are left",
+      false,
+      { births: { ...newFiles, oldest: 8_000, tenthOldest: 9_000 } },
+      { files: 100 },
+    ],
     ["the folder of one file is new", true, { births: newFolder }, { files: 1 }],
     ["the folder is new, and the former one was empty", false, { births: newFolder }, { files: 0 }],
     ["castle has filled the new folder", false, { births: newFolder, filledAt: 61 }],
@@ -181,7 +193,7 @@ describe("isWiped", () => {
 const born = (at: number) => ({
   files: 1_000,
   bytes: 40 * MIB,
-  births: { folder: 1, oldest: at, youngest: at },
+  births: { folder: 1, oldest: at, tenthOldest: at, youngest: at },
 });
 
 it("a database that has initialized itself again keeps its real copy, until that is restored", async () => {
@@ -198,4 +210,18 @@ it("a database that has initialized itself again keeps its real copy, until that
   await markRestored(place, readAs(writer), real.volumes?.held ?? []);
   expect((await takeBackup({ day: 501, held: [{ ...born(9_000), filledAt: 9 }] })).losses).toEqual([]);
   expect(await listSnapshots()).toEqual([4]);
+});
+
+it("files that are replaced before every backup are reported once", async () => {
+  const { backUp: takeBackup, listSnapshots } = openHistory({ retention: { count: 1, monthly: 0 } });
+  for (const night of [1, 2, 3, 4, 5]) await takeBackup({ held: [born(night * 1_000)] });
+  expect(await listSnapshots()).toEqual([0, 4]);
+});
+
+it("a backup without creation times does not hide a wipe", async () => {
+  const { backUp: takeBackup } = openHistory({ retention: { count: 3 } });
+  const real = await takeBackup({ held: [born(1_000)] });
+  await takeBackup({ held: [{ ...born(0), births: undefined }] });
+  const { losses } = await takeBackup({ held: [born(5_000)] });
+  expect(losses).toMatchObject([{ hint: expect.stringContaining(real.name) }]);
 });
