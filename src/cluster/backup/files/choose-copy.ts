@@ -125,8 +125,6 @@ export function listLosses(
 export function explainChoice(chosen: ChosenCopy<StoredCopy>): readonly HintedMessage[] {
   const { copy, current, skipped } = chosen;
   const loss = describeLoss(chosen);
-  const other = (one: StoredCopy) =>
-    `to use that one: castle volumes restore ${one.claim} --from ${one.backup}`;
   return [
     loss &&
       copy === current && {
@@ -140,7 +138,10 @@ export function explainChoice(chosen: ChosenCopy<StoredCopy>): readonly HintedMe
       },
     skipped && {
       message: `A newer backup of ${copy.claim} is not used: ${explainSkip(skipped)}`,
-      hint: skipped.isMissing === true ? "castle backup list" : other(skipped),
+      hint:
+        skipped.isMissing === true
+          ? "castle backup list"
+          : `to use that one: castle volumes restore ${skipped.claim} --from ${skipped.backup}`,
     },
     copy.hasFailed === true && {
       message: `${copy.claim} has failed the verification of ${copy.backup}`,

@@ -49,10 +49,9 @@ export interface RecalledLineage {
 
 /** From the cluster if it responds and has a record, and otherwise from the store. */
 export async function recallLineage(run: RecallRun): Promise<RecalledLineage> {
-  const read = async (api: KubernetesApi, signal: AbortSignal) => ({
+  const found = await queryRunningCluster(run, async (api, signal) => ({
     own: await readClusterLineage(api, signal),
-  });
-  const found = await queryRunningCluster(run, read).catch(ignoreFailure);
+  })).catch(ignoreFailure);
   return { lineage: await reconcileLineage(run, found?.own), responds: found !== undefined };
 }
 
