@@ -41,6 +41,8 @@ describe.skipIf(!canRunLab)("each rotation, once", () => {
       await castle.editSpec(["backup"], undefined);
       try {
         await castle.run("up", "--yes");
+        // The cluster's last backup is in the bucket, which the later scenarios do not have.
+        await castle.run("backup", "--new-location");
       } finally {
         await s3.stop();
       }
