@@ -22,7 +22,7 @@ describe.skipIf(!canRunLab)("restores that do not finish at once", () => {
 
   it("keeps applications waiting after a rebuild until the backups can be read", async () => {
     const s3 = await useBucket(castle);
-    const { saved } = await backUp(castle);
+    const { saved } = await backUp(castle, "--new-location");
     Object.assign(castle.env, { AWS_SECRET_ACCESS_KEY: "outdated" });
     expect((await castle.try("rebuild", "--yes")).stderr).toContain("volume/not-saved");
     expect((await castle.try("rebuild", "--yes", "--accept-data-loss")).stderr).toContain(

@@ -248,6 +248,8 @@ describe.skipIf(!canRunLab)("backups of applications that write constantly", { t
   });
 
   it.skipIf(isVm)("are restored by castle volumes restore", async () => {
+    // A restore saves what it overwrites, and the folder lacks the schedule's backup.
+    await takeBackup(castle, BUSY, "--new-location");
     const [backup = expect.unreachable(), next] = backups;
     for (const writer of BUSY) {
       await stopWriter(castle, writer);

@@ -24,9 +24,13 @@ export function parseBackup(stdout: string, acknowledged: Backup["acknowledged"]
 }
 
 /** An incomplete backup is returned too; `findDamage` reports what it lacks. */
-export async function takeBackup(castle: CastleCommand, writers: readonly Writer[]): Promise<Backup> {
+export async function takeBackup(
+  castle: CastleCommand,
+  writers: readonly Writer[],
+  ...flags: string[]
+): Promise<Backup> {
   const acknowledged = await readAcknowledged(castle, writers);
-  const { stdout, stderr } = await castle.try("backup", "-o", "json");
+  const { stdout, stderr } = await castle.try("backup", ...flags, "-o", "json");
   const backup = parseBackup(stdout, acknowledged);
   if (backup === undefined) throw new Error(`castle backup failed:\n${stdout}\n${stderr}`);
   return backup;
