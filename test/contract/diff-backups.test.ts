@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
 import { backupFileName } from "../../src/formats/backup/file-name.ts";
 import type { BackupStorage } from "../../src/clients/storage/storage.ts";
+import { repositoryFolder } from "../../src/formats/backup/repository.ts";
 import { formatSidecars } from "../../src/formats/backup/sidecars.ts";
 import { openBackupStorage, openStorageAt } from "../../src/cluster/backup/open-storage.ts";
 import { resolvePaths } from "../../src/cluster/context/context.ts";
@@ -83,6 +84,7 @@ async function addBackups(storage: BackupStorage, now: Date): Promise<void> {
     hook: false,
     consistency: { pointInTime: true },
   };
+  await storage.write(`${repositoryFolder("home")}/snapshots/${claim.snapshot}`, Buffer.of());
   for (const hours of [1, 3, 27]) {
     const name = backupFileName({ castle: "home", taken: new Date(now.getTime() - hours * 3_600_000) });
     const volumes = { held: hours === 1 ? [] : [claim], missing: [], foreign: [], disks: [] };
