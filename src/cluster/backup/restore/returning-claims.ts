@@ -195,6 +195,8 @@ function describeFate(
       ? "The interrupted restore of CLAIMS is canceled, because backup.volumes excludes it."
       : undefined;
   if (error === undefined) return undefined;
+  if (error.code === "backup/stale-location")
+    return `The pods of CLAIMS wait, because ${error.message}; ${error.hint}.`;
   return isListed === true
     ? `The data of CLAIMS does not return, because its backup cannot be opened: ${error.message}.`
     : `It is unknown whether a backup has the data of CLAIMS: ${error.message}.`;
