@@ -14,7 +14,11 @@ export type Subject = Choice & Pick<SurveyedClaim, "claim"> & Partial<Pick<Surve
 /** Combines what castle.yaml selects with what the backups contain. @param read undefined if they cannot be listed */
 export function findClaimState(subject: Subject, read: ReadBackups | undefined): ClaimState {
   const { claim, choice, reason } = subject;
-  const chosen = read && chooseCopy(read.copies, read.reader, { claim });
+  // Another cluster's copy is named too, although only its name selects it.
+  const chosen =
+    read &&
+    (chooseCopy(read.copies, read.reader, { claim }) ??
+      chooseCopy(read.copies, { ...read.reader, clusters: [] }, { claim }));
   const lineage = chosen?.current.origin?.lineage;
   const copies = (chosen?.history ?? []).filter(
     (one) => !one.isMissing && (one.origin?.lineage ?? lineage) === lineage,
