@@ -13,7 +13,7 @@ import { assertAccepted, locateFolder } from "./location/folder.ts";
 import type { CastleContext, HostContext } from "../context/context.ts";
 import { loadUserIdentity, openSecretStore } from "../secrets/secret-store.ts";
 import { describeForeign, describeOrigin, type Reader } from "./files/origin.ts";
-import { sortNewestFirst } from "../../formats/backup/order.ts";
+import { isNewer } from "../../formats/backup/order.ts";
 import { nameHypervisor } from "../../formats/backup/origin.ts";
 import type { Lineage } from "../../formats/backup/lineage.ts";
 import { readReader } from "./lineage/lineage.ts";
@@ -124,7 +124,7 @@ export function summarizeBackups(listing: BackupListing, claims: readonly ClaimS
   // A save has only some volumes. Those that a restored copy has written since are not this cluster's.
   const [first] = listing.backups;
   const backups = listing.backups.filter(
-    (one) => one.origin?.save === undefined && sortNewestFirst([first ?? one, one])[0] === first,
+    (one) => one.origin?.save === undefined && !isNewer(one, first ?? one),
   );
   const checked = backups.find(({ proof, failure }) => (proof ?? failure) !== undefined);
   const proofs = backups.flatMap(({ proof }) => (proof === undefined ? [] : Date.parse(proof.at)));

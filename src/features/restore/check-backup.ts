@@ -2,11 +2,11 @@ import type { BackupContents } from "../../formats/backup/contents.ts";
 import { assertRestorable, checkInstalledTalos, findRotated } from "../../cluster/backup/files/restorable.ts";
 import type { EtcdHistory } from "../../clients/etcd/history.ts";
 import { parseBackupName } from "../../formats/backup/file-name.ts";
-import { sortNewestFirst } from "../../formats/backup/order.ts";
+import { isNewer } from "../../formats/backup/order.ts";
 import { type Origin, readOrigin } from "../../formats/backup/origin.ts";
 import { isFromFuture } from "../../cluster/backup/files/clock.ts";
 import { selectBackups } from "../../cluster/backup/files/newest-backups.ts";
-import { readLineage, recallLineage } from "../../cluster/backup/lineage/lineage.ts";
+import { recallLineage } from "../../cluster/backup/lineage/lineage.ts";
 import { findStaleLocation } from "../../cluster/backup/lineage/stale-location.ts";
 import { describeUsualPlace } from "../../cluster/backup/location/folder.ts";
 import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
@@ -55,8 +55,7 @@ export async function checkBackup(
     const origin = own?.origin ?? readOrigin(contents);
     const reader = { ...(await identifyReader(context)), clusters: [contents.manifest.cluster] };
     const [newest] = selectBackups(backups, reader);
-    const isOutdated =
-      newest !== undefined && newest !== own && sortNewestFirst([own ?? { taken }, newest])[0] === newest;
+    const isOutdated = newest !== undefined && isNewer(newest, own ?? { taken });
     assertRestorable(
       { name: location.name, manifest: contents.manifest, identity: clusterIdentity(bundle) },
       {
@@ -93,9 +92,7 @@ async function explainStale(
 ): Promise<string | undefined> {
   if (storage.description !== describeUsualPlace(context)) return undefined;
   const [store, infrastructure] = [openSecretStore(context), await findInfrastructure(context)];
-  const lineage = infrastructure
-    ? (await recallLineage({ ...context, store, infrastructure })).lineage
-    : await readLineage({ ...context, store });
+  const { lineage } = await recallLineage({ ...context, store, infrastructure });
   return (await findStaleLocation({ storage, castle: context.castle.name }, lineage))?.message;
 }
 

@@ -31,6 +31,10 @@ export function sortNewestFirst<T extends Dated>(all: readonly T[]): readonly T[
   return sorted.concat(oldestFirst.toReversed().map(({ one }) => one));
 }
 
+export function isNewer(one: Dated, other: Dated): boolean {
+  return sortNewestFirst([other, one])[0] !== other;
+}
+
 /** The place of a new backup after all of these. @param remembered the cluster's own counter */
 export function placeAfter(
   all: readonly Dated[],

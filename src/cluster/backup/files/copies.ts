@@ -1,7 +1,7 @@
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
 import type { BackupContents, HeldVolume } from "../../../formats/backup/contents.ts";
 import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
-import { sortNewestFirst } from "../../../formats/backup/order.ts";
+import { isNewer, sortNewestFirst } from "../../../formats/backup/order.ts";
 import type { Origin } from "../../../formats/backup/origin.ts";
 import { repositoryFolder } from "../../../formats/backup/repository.ts";
 import { formatBytes } from "../../../support/format.ts";
@@ -96,7 +96,7 @@ export function isDeleted(copy: StoredCopy, backups: readonly StoredBackup[]): b
     const named = [...held, ...missing, ...foreign.filter(({ excluded }) => excluded === true)];
     const isAbsent =
       disks.includes(copy.disk) && named.every(({ claim = copy.claim }) => claim !== copy.claim);
-    return isAbsent && sortNewestFirst([copy, backup])[0] === backup;
+    return isAbsent && isNewer(backup, copy);
   });
 }
 

@@ -3,7 +3,7 @@ import { parseBackupName } from "../../../formats/backup/file-name.ts";
 import type { StoredCopy } from "../../../formats/backup/kept-copy.ts";
 import { isLab, type Origin } from "../../../formats/backup/origin.ts";
 import { chooseCopy } from "./choose-copy.ts";
-import { type ListedBackup, listCopies, mergeCopies } from "./copies.ts";
+import { type ListedBackup, mergeCopies, readLocation } from "./copies.ts";
 import {
   addLoss,
   endLoss,
@@ -19,7 +19,6 @@ import {
 import { isMarked, readRecords, removeRecord, writeRecord } from "./kept-copies.ts";
 import { DISTANCE, measureDistance, readAs, type Reader } from "./origin.ts";
 import type { BackupPlace } from "./rotated-secrets.ts";
-import { readBackups } from "./stored-backups.ts";
 
 /* Records in NAME.kept what has happened to a snapshot's data: the claim has lost it, is waiting for it, or has got it back. */
 
@@ -103,8 +102,7 @@ export async function markRestored(
   reader: Reader,
   restored: readonly HeldVolume[],
 ): Promise<void> {
-  const backups = await readBackups(storage, castle);
-  const copies = await listCopies(storage, castle, backups);
+  const { backups, copies } = await readLocation({ storage, castle });
   // A save of overwritten data is not among the copies until it has a record.
   const all = mergeCopies(backups, copies);
   for (const source of all.filter(({ snapshot }) => restored.some((one) => one.snapshot === snapshot))) {

@@ -48,8 +48,14 @@ export interface RecalledLineage {
 }
 
 /** From the cluster if it responds and has a record, and otherwise from the store. */
-export async function recallLineage(run: RecallRun): Promise<RecalledLineage> {
-  const found = await queryRunningCluster(run, async (api, signal) => ({
+export async function recallLineage(
+  run: Omit<RecallRun, "infrastructure"> & {
+    readonly infrastructure?: RecallRun["infrastructure"] | undefined;
+  },
+): Promise<RecalledLineage> {
+  const { infrastructure } = run;
+  if (infrastructure === undefined) return { lineage: await readLineage(run), responds: false };
+  const found = await queryRunningCluster({ ...run, infrastructure }, async (api, signal) => ({
     own: await readClusterLineage(api, signal),
   })).catch(ignoreFailure);
   return { lineage: await reconcileLineage(run, found?.own), responds: found !== undefined };

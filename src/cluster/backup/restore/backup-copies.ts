@@ -7,14 +7,7 @@ import { endWaiting, markRestored } from "../files/mark-copies.ts";
 import { selectBackups } from "../files/newest-backups.ts";
 import { describeForeign, isSelectable, readAs, type Reader } from "../files/origin.ts";
 import { type Origin, readOrigin } from "../../../formats/backup/origin.ts";
-import {
-  isAlone,
-  readLineage,
-  readReader,
-  type RecallRun,
-  recallLineage,
-  startLineage,
-} from "../lineage/lineage.ts";
+import { isAlone, readReader, type RecallRun, recallLineage, startLineage } from "../lineage/lineage.ts";
 import { assertNotStale } from "../lineage/stale-location.ts";
 import { createSnapshotApi } from "../../../clients/etcd/objects.ts";
 import type { BackupStorage } from "../../../clients/storage/storage.ts";
@@ -120,9 +113,7 @@ export async function listUsualCopies(
   run?: RecallRun,
 ): Promise<ReadBackups> {
   const [{ castle }, storage] = [context, openBackupStorage(context)];
-  const { lineage, responds = false } = run
-    ? await recallLineage(run)
-    : { lineage: await readLineage({ castle, store }) };
+  const { lineage, responds } = await recallLineage(run ?? { ...context, store });
   // `followHosts` starts this lineage unless the machines turn out to exist.
   const isElsewhere = !responds && lineage !== undefined && !isAlone(context, lineage);
   const reader = await readReader(
